@@ -12,6 +12,7 @@
 #include "protocol/base/try.h"
 #include "protocol/text/encodings.h"
 #include "protocol/text/numbers.h"
+#include "storage/files/guarded_files.h"
 #include "storage/files/page_cache.h"
 #include "storage/files/twin_place.h"
 #include "storage/files/twin_text.h"
@@ -207,7 +208,8 @@ Status CutFile::finish() {
 
 // RocksDB's own file system multiplies by f_bsize. Others, those of tests, know their own disk.
 Result<std::uint64_t> DataDirectory::free_bytes() const {
-  if (fs_ == rocksdb::FileSystem::Default()) {
+  const bool is_guarded = fs_->IsInstanceOf(files::GuardedFiles::kName);
+  if ((is_guarded ? fs_->Inner() : fs_.get()) == rocksdb::FileSystem::Default().get()) {
     struct statvfs disk;
     if (::statvfs(path_.c_str(), &disk) != 0) {
       return fail(ErrorCode::kIo,

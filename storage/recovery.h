@@ -25,7 +25,10 @@ class Recovery {
       : database_(database), table_(table), mark_(std::move(mark)), report_(report) {}
 
   // Whole records of the WAL were lost, the first of them in this round.
-  void records_gone(std::uint64_t first_round) { first_gone_round_ = first_round; }
+  void records_gone(std::uint64_t first_round, bool may_lack_appends) {
+    first_gone_round_ = first_round;
+    may_lack_appends_ = may_lack_appends;
+  }
 
   // The database was salvaged: any row may be gone. All batches are read, and what the rows of
   // generations and heads say follows from them.
@@ -69,6 +72,7 @@ class Recovery {
   const std::optional<MarkFound> mark_;
   RecoveryReport& report_;
   std::optional<std::uint64_t> first_gone_round_;
+  bool may_lack_appends_ = true;
   bool salvaged_ = false;
 
   Round round_;

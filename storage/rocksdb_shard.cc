@@ -88,10 +88,15 @@ Status RocksdbShard::submit(WriteGroup group, WriteObserver& observer) {
   const bool grows = !group.appends.empty() && !group.may_use_reserve;
   if (health.disk_full()) {
     if (grows || (!group.appends.empty() && health.reserve_gone())) {
-      return fail(ErrorCode::kDiskFull, "the disk of " + core_->options().directory + " has " +
-                                            std::to_string(core_->guard().free_bytes()) +
-                                            " bytes free, but appends require at least " +
-                                            std::to_string(core_->options().min_free_bytes));
+      std::string why = "the disk of " + core_->options().directory + " has " +
+                        std::to_string(health.free_bytes()) +
+                        " bytes free, but appends require at least " +
+                        std::to_string(core_->options().min_free_bytes);
+      if (const std::uint64_t bytes = health.waiting_copy_bytes(); bytes > 0) {
+        why += ", and freeing the space of deleted messages requires " +
+               std::to_string(bytes + ShardHealth::kCopyMarginBytes);
+      }
+      return fail(ErrorCode::kDiskFull, std::move(why));
     }
   }
   auto queued = inspect_group(std::move(group), observer);
@@ -282,7 +287,7 @@ ShardStatus RocksdbShard::status() const {
       .copied_bytes = counters.copied_bytes,
       .sorted_bytes = core_->sorter().sorted_bytes(),
       .sort_errors = core_->sorter().errors(),
-      .free_bytes = core_->guard().free_bytes(),
+      .free_bytes = health.free_bytes(),
       .syncs = counters.syncs,
       .last_sync_us = counters.last_sync_us,
       .sync_running_us = core_->writer().running_us(),

@@ -2,11 +2,9 @@
 #include <sys/resource.h>
 
 #include <algorithm>
-#include <chrono>
-#include <cstring>
-#include <thread>
 #include <utility>
 
+#include "storage/files/bad_blocks.h"
 #include "storage/files/record_file.h"
 #include "storage/files/wal_layout.h"
 #include "storage/live_blocks.h"
@@ -17,9 +15,7 @@
 namespace andyx::storage {
 namespace {
 
-constexpr std::size_t kMostReaders = 64;  // files that are held open to be read
-constexpr int kReadAgain = 3;             // what the disk did not read
-constexpr std::chrono::milliseconds kReadPause{50};
+constexpr std::size_t kMostReaders = 64;             // files that are held open to be read
 constexpr std::uint64_t kLongReadBytes = 128 << 10;  // what the kernel prefetches per call
 constexpr std::uint64_t kDirectReadBytes = 96 << 10;
 // A read from the page cache is faster than this, and one from a disk is slower.
@@ -29,22 +25,6 @@ std::unexpected<Error> too_short(const Place& place) {
   return fail(ErrorCode::kCorrupt, "segment " + name_of(place.file) + " is too short to contain " +
                                        std::to_string(place.size) + " bytes at position " +
                                        std::to_string(wal::position(place.record, place.at)));
-}
-
-// A sector that the disk cannot read is damage there; a disk that reads neither end of the file has
-// failed, perhaps for a moment.
-std::unexpected<Error> unreadable(rocksdb::FSRandomAccessFile& file, std::uint64_t file_bytes,
-                                  const Place& place, const rocksdb::IOStatus& status) {
-  const rocksdb::IOOptions io;
-  file.InvalidateCache(0, 0).PermitUncheckedError();  // memory says nothing of the disk
-  const auto reads = [&](std::uint64_t at) {
-    char byte;
-    rocksdb::Slice got;
-    return file.Read(at, 1, io, &got, &byte, nullptr).ok() && got.size() == 1;
-  };
-  const bool reads_others = reads(0) || (file_bytes > 0 && reads(file_bytes - 1));
-  const auto error = rocksdb_error(status, "read segment " + name_of(place.file));
-  return reads_others ? fail(ErrorCode::kCorrupt, error.error().message) : error;
 }
 
 // Returns how often this thread has slept, as it does to wait for the disk.
@@ -116,8 +96,16 @@ Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> Segments::reader(FileNumber
   std::string tried;
   while (!open_.contains(file)) {
     const auto found = files_.find(file);
-    if (found == files_.end() || path_of(file, found->second) == tried)
+    if (found == files_.end())
       return fail(ErrorCode::kCorrupt, "segment " + name_of(file) + " is missing");
+    if (path_of(file, found->second) == tried) {
+      lock.unlock();
+      const std::string why =
+          "the segment " + tried +
+          " has disappeared; if it was moved, put it back before you restart the node";
+      if (on_disappeared_) on_disappeared_(why);
+      return fail(ErrorCode::kIo, why);
+    }
     tried = path_of(file, found->second);
     lock.unlock();
     std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
@@ -170,15 +158,12 @@ Result<SharedBytes> Segments::read(const Place& place) {
   const std::size_t size = end_of(place) - begin;
   SharedBytes bytes = SharedBytes::allocate(size);
   char* const data = reinterpret_cast<char*>(bytes.mutable_data());
-  rocksdb::Slice got;
-  auto status = (*file)->Read(begin, size, rocksdb::IOOptions(), &got, data, nullptr);
-  for (int again = 0; again < kReadAgain && !status.ok(); ++again) {
-    std::this_thread::sleep_for(kReadPause);
-    status = (*file)->Read(begin, size, rocksdb::IOOptions(), &got, data, nullptr);
+  const auto got = files::read_or_diagnose(**file, file_bytes(place.file), begin, {data, size});
+  if (!got) {
+    return fail(got.error().code,
+                "cannot read segment " + name_of(place.file) + ": " + got.error().message);
   }
-  if (!status.ok()) return unreadable(**file, file_bytes(place.file), place, status);
-  if (got.size() != size) return too_short(place);
-  if (got.data() != data) std::memmove(data, got.data(), size);
+  if (*got != size) return too_short(place);
   return without_heads(std::move(bytes), begin);
 }
 

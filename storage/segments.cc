@@ -159,15 +159,34 @@ rocksdb::IOStatus Segments::DeleteFile(const std::string& path, const rocksdb::I
                                        rocksdb::IODebugContext* debug) {
   const FileNumber number = wal_number(path);
   if (number == 0) return target()->DeleteFile(path, options, debug);
-  {
-    const std::lock_guard lock(mutex_);  // nobody opens it halfway
-    auto status = target()->RenameFile(path, kept_path(number), options, debug);
-    if (!status.ok()) return status;
+  std::unique_lock lock(mutex_);  // nobody opens it halfway
+  const auto known = files_.find(number);
+  if (known != files_.end() && known->second.kept &&
+      target()->FileExists(path, options, debug).IsNotFound())
+    return rocksdb::IOStatus::OK();  // Both RocksDB and retry_moves() have tried it again.
+  auto status = target()->RenameFile(path, kept_path(number), options, debug);
+  if (status.ok()) {
     files_[number].kept = true;
     newly_kept_.insert(number);
+    unmoved_.erase(number);
+  } else if (known == files_.end() || !unmoved_.insert(number).second) {
+    return status;
   }
+  lock.unlock();
   on_kept_();
-  return rocksdb::IOStatus::OK();
+  return status;
+}
+
+Status Segments::retry_moves() {
+  std::unique_lock lock(mutex_);
+  const std::set<FileNumber> files = unmoved_;
+  lock.unlock();
+  for (const FileNumber file : files) {
+    const std::string path = database_ + "/" + name_of(file);
+    if (const auto moved = DeleteFile(path, {}, nullptr); !moved.ok())
+      return rocksdb_error(moved, "move " + path + " to " + kept_);
+  }
+  return {};
 }
 
 rocksdb::IOStatus Segments::RenameFile(const std::string& from, const std::string& to,

@@ -39,7 +39,7 @@ SharedBytes without_heads(SharedBytes bytes, std::uint64_t begin);
 class Segments final : public rocksdb::FileSystemWrapper {
  public:
   // `database`: RocksDB's directory. `kept`: where files go that it is done with; made when
-  // missing. `on_kept`: a file has gone there; the thread of RocksDB that deleted it.
+  // missing. `on_kept`: a file has gone there or needs retry_moves(); the thread that deleted it.
   static Result<std::shared_ptr<Segments>> open(std::shared_ptr<rocksdb::FileSystem> fs,
                                                 std::string database, std::string kept,
                                                 std::function<void()> on_kept);
@@ -59,7 +59,14 @@ class Segments final : public rocksdb::FileSystemWrapper {
   void begin_record(const Tail& end, std::size_t batches);
   void followed(std::uint64_t bytes);  // see CacheBypass
 
-  // The batch at `place`. kCorrupt: the file is missing or too short. kIo.
+  // Sets what a reader calls if a known file is no longer in its directory. Call it before other
+  // threads read.
+  void on_disappeared(std::function<void(const std::string& why)> listener) {
+    on_disappeared_ = std::move(listener);
+  }
+
+  // Returns the batch at `place`. Returns kCorrupt if the file is unknown, is too short or has a
+  // bad sector there, and kIo if it is unavailable.
   Result<SharedBytes> read(const Place& place);
   // Reads batches of one log from one file with few calls. If they are not cached, the disk gets
   // all requests at once. The result ends early at a failure, which read() can then explain.
@@ -83,6 +90,9 @@ class Segments final : public rocksdb::FileSystemWrapper {
   std::uint64_t freed_bytes() const { return freed_bytes_; }  // since they were opened
   bool is_live_wal(FileNumber first, FileNumber last) const;  // any of those in [first, last]
   std::set<FileNumber> take_newly_kept();  // the first call also returns the older ones
+  // Moves the WAL files again whose move has failed, because RocksDB would wait for hours with
+  // that.
+  Status retry_moves();
   std::string kept_path(FileNumber file) const;
   // Returns the lengths of those in [first, last] that RocksDB is done with.
   std::map<FileNumber, std::uint64_t> kept(FileNumber first = 0,
@@ -146,6 +156,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
 
   const std::string database_, kept_;
   const std::function<void()> on_kept_;
+  std::function<void(const std::string& why)> on_disappeared_;
   std::atomic<FileNumber> open_from_{0};
   WalSyncer syncer_;
   bool direct_io_ = false;
@@ -153,7 +164,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   std::map<FileNumber, File> files_;
   std::uint64_t disk_bytes_ = 0;  // of all of them
   std::atomic<std::uint64_t> freed_bytes_{0};
-  std::set<FileNumber> newly_kept_;
+  std::set<FileNumber> newly_kept_, unmoved_;
   std::map<FileNumber, OpenFile> open_;  // a thread that is reading keeps its file open itself
   std::uint64_t uses_ = 0;
   CacheBypass bypass_;

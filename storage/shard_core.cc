@@ -12,6 +12,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "storage/files/crc32c.h"
+#include "storage/files/guarded_files.h"
 #include "storage/index/index_builder.h"
 #include "storage/recovery.h"
 #include "storage/steady_time.h"
@@ -47,45 +48,49 @@ Result<std::shared_ptr<ShardCore>> ShardCore::open(const ShardOptions& options,
                                                    std::shared_ptr<rocksdb::FileSystem> fs,
                                                    RecoveryReport& report, DiskReserve* reserve) {
   files::check_crc32c();
-  if (!fs) fs = rocksdb::FileSystem::Default();
+  const auto guarded = std::make_shared<files::GuardedFiles>(std::move(fs));
   std::shared_ptr<ShardCore> core(new ShardCore(options));
-  auto directory = DataDirectory::open(fs, options.directory);
+  ANDYX_TRY(guarded->end_start(core->create_parts(guarded, report, reserve)));
+  core->start_threads();
+  return core;
+}
+
+Status ShardCore::create_parts(const std::shared_ptr<rocksdb::FileSystem>& fs,
+                               RecoveryReport& report, DiskReserve* reserve) {
+  auto directory = DataDirectory::open(fs, options_.directory);
   if (!directory) return std::unexpected(directory.error());
-  core->directory_ = std::move(*directory);
-  auto round = core->open_database(fs, report);
+  directory_ = std::move(*directory);
+  auto round = open_database(fs, report);
   if (!round) return std::unexpected(round.error());
 
-  const ShardOptions& set = core->options_;
-  core->writer_ = std::make_unique<ShardWriter>(
-      *core->directory_, *core->database_, core->table_, *core->watermark_, core->health_,
-      WriterOptions{set.generation_bytes, set.queue_bytes, set.fsync, set.busy_poll_us,
-                    set.sync_interval_us,
-                    [&self = *core] {
-                      self.reclaimer_->wake();
-                      self.sorter_->wake();
-                    }},
-      *round);
-  core->table_.create_index(*core->database_);
-  const ShardParts parts{*core->directory_, *core->database_, core->table_,
-                         core->health_,     *core->writer_,   core->reads_};
-  core->reclaimer_ = std::make_unique<Reclaimer>(parts, set);
-  core->sorter_ = std::make_unique<Sorter>(parts, *core->reclaimer_, set);
-  core->scrubber_ =
-      std::make_unique<Scrubber>(*core->database_, core->table_, core->health_, *core->writer_,
-                                 *set.background, set.scrub_period_ms);
-  core->guard_ = std::make_unique<ShardGuard>(
-      *core->directory_, *core->watermark_, core->health_, *core->writer_, core->reads_,
+  const ShardOptions& set = options_;
+  writer_ =
+      std::make_unique<ShardWriter>(*directory_, *database_, table_, *watermark_, health_,
+                                    WriterOptions{set.generation_bytes, set.queue_bytes, set.fsync,
+                                                  set.busy_poll_us, set.sync_interval_us,
+                                                  [this] {
+                                                    reclaimer_->wake();
+                                                    sorter_->wake();
+                                                  }},
+                                    *round);
+  table_.create_index(*database_);
+  const ShardParts parts{*directory_, *database_, table_, health_, *writer_, reads_};
+  reclaimer_ = std::make_unique<Reclaimer>(parts, set);
+  sorter_ = std::make_unique<Sorter>(parts, *reclaimer_, set);
+  scrubber_ = std::make_unique<Scrubber>(*database_, table_, health_, *writer_, *set.background,
+                                         set.scrub_period_ms);
+  guard_ = std::make_unique<ShardGuard>(
+      *directory_, *watermark_, health_, *writer_, reads_,
       GuardOptions{.hung_sync_ms = set.hung_sync_ms,
                    .min_free_bytes = set.min_free_bytes,
                    .fsync = set.fsync,
                    .reserve = reserve,
-                   .on_full = [&reclaimer = *core->reclaimer_] { reclaimer.wake(); }});
-  if (!set.reclaims_space) core->reclaimer_->stop();
-  core->guard_->check_free_space();
+                   .on_full = [&reclaimer = *reclaimer_] { reclaimer.wake(); }});
+  if (!set.reclaims_space) reclaimer_->stop();
+  guard_->check_free_space();
   ANDYX_TRY(IndexBuilder(parts).open(report.warnings));
-  core->find_lost_copies(report);
-  core->start_threads();
-  return core;
+  find_lost_copies(report);
+  return {};
 }
 
 Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
@@ -120,7 +125,8 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
     }
     Recovery recovery(*database_, table_, mark, report);
     has_lost_records_ = repair.first_gone_round.has_value();
-    if (repair.first_gone_round) recovery.records_gone(*repair.first_gone_round);
+    if (repair.first_gone_round)
+      recovery.records_gone(*repair.first_gone_round, repair.may_lack_appends);
     if (salvaged) recovery.salvaged();
     return recovery.run();
   };
@@ -231,6 +237,7 @@ void ShardCore::start_thread(const char* name, std::function<void(ShardCore&)> b
 
 void ShardCore::start_threads() {
   set_parts_ready(true);
+  database_->segments().on_disappeared([this](const std::string& why) { health_.fence(why); });
   table_.on_lost([this] { writer_->wake(); });
   health_.on_fence([this] {
     table_.fence();

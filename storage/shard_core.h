@@ -51,6 +51,8 @@ class ShardCore : public std::enable_shared_from_this<ShardCore> {
  private:
   explicit ShardCore(const ShardOptions& options);
 
+  Status create_parts(const std::shared_ptr<rocksdb::FileSystem>& fs, RecoveryReport& report,
+                      DiskReserve* reserve);
   Result<Round> open_database(std::shared_ptr<rocksdb::FileSystem> fs, RecoveryReport& report);
   void find_lost_copies(const RecoveryReport& report);
   DatabaseOptions database_options() const;

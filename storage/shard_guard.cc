@@ -76,7 +76,7 @@ void ShardGuard::check_free_space() {
     return directory_.free_bytes();
   }();
   if (!free) return;  // unknown: a full disk then shows as a failed write
-  free_bytes_.store(*free, std::memory_order_relaxed);
+  health_.set_free_bytes(*free);
   const std::uint64_t half = options_.min_free_bytes / 2;
   const std::uint64_t kept = options_.reserve != nullptr ? options_.reserve->bytes() : 0;
   health_.set_room_to_copy(*free >= half);
@@ -84,6 +84,11 @@ void ShardGuard::check_free_space() {
   const std::uint64_t taken = options_.min_free_bytes + writer_.queued_bytes();
   health_.set_room(*free >= taken ? static_cast<std::int64_t>(*free - taken) : -1);
   if (std::exchange(was_full_, health_.disk_full()) != health_.disk_full()) options_.on_full();
+  if (const std::uint64_t bytes = health_.waiting_copy_bytes();
+      bytes > 0 && health_.fits_copy(bytes)) {
+    health_.set_waiting_copy_bytes(0);
+    options_.on_full();
+  }
   if (options_.reserve != nullptr) options_.reserve->refill(*free);
 }
 

@@ -43,7 +43,6 @@ class ShardGuard {
 
   HangWatch& reads() { return reads_; }
   void check_free_space();  // once before the threads start, then by run_sync
-  std::uint64_t free_bytes() const { return free_bytes_.load(std::memory_order_relaxed); }
 
  private:
   bool pause(std::uint64_t ms);  // false: stop
@@ -59,7 +58,6 @@ class ShardGuard {
   std::condition_variable wake_;
   bool stopping_ = false;
   bool was_full_ = false;
-  std::atomic<std::uint64_t> free_bytes_{0};
   std::atomic<std::int64_t> mark_sync_since_us_{0};
 };
 

@@ -32,9 +32,19 @@ class ShardHealth {
   }
   std::int64_t room_bytes() const { return room_.load(std::memory_order_relaxed); }
   bool disk_full() const { return room_.load(std::memory_order_relaxed) < 0; }
-  // Then space comes back without copies only.
+  // Without this room, only copies that free more space are written, if fits_copy() allows them.
   void set_room_to_copy(bool room) { room_to_copy_.store(room, std::memory_order_relaxed); }
   bool room_to_copy() const { return room_to_copy_.load(std::memory_order_relaxed); }
+  void set_free_bytes(std::uint64_t bytes) { free_bytes_.store(bytes, std::memory_order_relaxed); }
+  std::uint64_t free_bytes() const { return free_bytes_.load(std::memory_order_relaxed); }
+  // The margin is for the rows of the copy, and for what others write meanwhile.
+  static constexpr std::uint64_t kCopyMarginBytes = 4 << 20;
+  bool fits_copy(std::uint64_t bytes) const {
+    return room_to_copy() || free_bytes() >= bytes + kCopyMarginBytes;
+  }
+  // The size of the smallest copy that would free space but does not fit, or 0.
+  void set_waiting_copy_bytes(std::uint64_t bytes) { waiting_copy_bytes_ = bytes; }
+  std::uint64_t waiting_copy_bytes() const { return waiting_copy_bytes_; }
   // What is left is for starts, and for changes that make room: consumers' answers are refused too.
   void set_reserve_gone(bool gone) { reserve_gone_.store(gone, std::memory_order_relaxed); }
   bool reserve_gone() const { return reserve_gone_.load(std::memory_order_relaxed); }
@@ -43,6 +53,7 @@ class ShardHealth {
   std::atomic<bool> fenced_{false};
   std::atomic<std::int64_t> room_{0};
   std::atomic<bool> room_to_copy_{true};
+  std::atomic<std::uint64_t> free_bytes_{0}, waiting_copy_bytes_{0};
   std::atomic<bool> reserve_gone_{false};
   mutable std::mutex mutex_;  // guards the two below
   std::string reason_;

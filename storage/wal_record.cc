@@ -116,12 +116,20 @@ bool each_entry(std::string_view record, Visit&& visit) {
 
 std::optional<WalRecord> read_wal_record(std::string_view record) {
   WalRecord out;
+  bool may_be_copy = false;
   const bool whole = each_entry(record, [&](const Entry& entry) {
     Round round;
     if (entry.tag == kPutIn && entry.key == round_key() && decode_row(entry.value, round))
       out.round = round;
+    if (entry.tag == kLogData && entry.key.size() >= kLeastBatchBytes)
+      out.appended_bytes += entry.key.size();
+    // A copy deletes the run of its source, a replacement writes a head, and a repair the losses.
+    const bool writes_log_state = entry.tag == kPutIn && decode_tagged_key(entry.key) &&
+                                  (entry.key.front() == kHeadTag || entry.key.front() == kLostTag);
+    may_be_copy = may_be_copy || entry.tag == kDeleteIn || writes_log_state;
   });
   if (!whole) return {};
+  if (may_be_copy) out.appended_bytes = 0;
   std::memcpy(&out.sequence, record.data(), sizeof out.sequence);
   std::memcpy(&out.rows, record.data() + sizeof out.sequence, sizeof out.rows);
   out.left_out = record.size() >= kLeftOutBytes &&

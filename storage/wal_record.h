@@ -28,7 +28,8 @@ struct WalRecord {
   std::uint64_t sequence = 0;  // RocksDB's, of the first row
   std::uint32_t rows = 0;
   std::optional<Round> round;
-  bool left_out = false;  // what it held is gone: left_out_head()
+  std::uint64_t appended_bytes = 0;  // of its batches, unless they may be copies
+  bool left_out = false;             // what it held is gone: left_out_head()
 };
 
 // Nothing: it is no WriteBatch, or a damaged one whose structure is gone.

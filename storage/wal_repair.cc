@@ -161,7 +161,17 @@ std::string Mender::payload_of(const std::vector<Fragment>& record) const {
 
 void Mender::passed(const WalRecord& record) {
   if (record.left_out && !out_.first_gone_round) out_.first_gone_round = out_.last.round + 1;
-  if (record.round) out_.last.round = record.round->number;
+  if (record.round) {
+    // If this record accounts for all bytes that were appended since the last intact one, then the
+    // records in between had none.
+    WalEnd& last = out_.last;
+    const std::uint64_t bytes = record.round->total_bytes - last.total_bytes;
+    if (last.round != 0 && record.round->number > last.round + 1 && bytes != 0 &&
+        bytes != record.appended_bytes)
+      last.may_lack_appends = true;
+    last.round = record.round->number;
+    last.total_bytes = record.round->total_bytes;
+  }
   out_.last.free_sequence = std::max(out_.last.free_sequence, record.sequence + record.rows);
 }
 
@@ -334,6 +344,8 @@ Result<WalRepair> repair_wal_files(rocksdb::FileSystem& fs, DataDirectory& direc
     const MendedWal mended = mend_wal(file, name == names.back(), acknowledged, before);
     before = mended.last;
     if (!repair.first_gone_round) repair.first_gone_round = mended.first_gone_round;
+    // The first lost round counts as 1 if no intact record precedes it.
+    repair.may_lack_appends = before.may_lack_appends || repair.first_gone_round == 1U;
     if (mended.patches.empty() && mended.end == file.size()) continue;
     if (Status saved = save_aside(directory, name, file, mended); !saved)
       return std::unexpected(saved.error());

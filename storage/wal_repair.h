@@ -23,6 +23,7 @@ namespace andyx::storage {
 struct WalRepair {
   std::vector<std::string> notes;                 // what was found, for the log
   std::optional<std::uint64_t> first_gone_round;  // whose record is no more, rows and all
+  bool may_lack_appends = false;  // Otherwise, the lost records had only copies and rows.
 };
 
 // `mark`: nothing where it is damaged: then all counts as acknowledged.
@@ -34,6 +35,8 @@ Result<WalRepair> repair_wal_files(rocksdb::FileSystem& fs, DataDirectory& direc
 struct WalEnd {
   std::uint64_t round = 0;          // 0: none
   std::uint64_t free_sequence = 1;  // RocksDB's, of the next row; it takes a 0 for an overflow
+  std::uint64_t total_bytes = 0;    // that had been appended up to that round
+  bool may_lack_appends = false;    // before that round
 };
 
 struct MendedWal {

@@ -7,10 +7,12 @@
 #include <mutex>
 #include <thread>
 
+#include "protocol/base/try.h"
 #include "raft/store/store_directory.h"
 #include "raft/store/store_error.h"
 #include "raft/store/store_recovery.h"
 #include "raft/store/store_writer.h"
+#include "storage/files/guarded_files.h"
 
 namespace andyx::raft {
 namespace {
@@ -243,13 +245,15 @@ LogView::Entries RocksdbRaftStore::read_older(Index low, Index high,
 
 Result<std::unique_ptr<RaftStore>> RaftStore::open(const StoreOptions& options,
                                                    std::shared_ptr<rocksdb::FileSystem> fs) {
-  if (!fs) fs = rocksdb::FileSystem::Default();
-  auto directory = StoreDirectory::open(fs, options);
-  if (!directory) return std::unexpected(directory.error());
-  auto store = std::make_unique<RocksdbRaftStore>(std::move(*directory), options);
-  if (Status started = store->start(std::move(fs)); !started) {
-    return std::unexpected(started.error());
-  }
+  const auto guarded = std::make_shared<files::GuardedFiles>(std::move(fs));
+  std::unique_ptr<RocksdbRaftStore> store;
+  const auto start = [&]() -> Status {
+    auto directory = StoreDirectory::open(guarded, options);
+    ANDYX_TRY(directory);
+    store = std::make_unique<RocksdbRaftStore>(std::move(*directory), options);
+    return store->start(guarded);
+  };
+  ANDYX_TRY(guarded->end_start(start()));
   return store;
 }
 

@@ -152,7 +152,8 @@ Status StoreDirectory::clear() {
     auto watermark = Watermark::open(*fs_, watermark_path());
     if (!watermark) return std::unexpected(watermark.error());
     const auto newest = (*watermark)->load();
-    promised = newest && newest->mark.state.round > 1;
+    if (!newest) return std::unexpected(newest.error());
+    promised = newest->mark.state.round > 1;
   }
   if (promised) {
     return fail(ErrorCode::kCorrupt,

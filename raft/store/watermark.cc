@@ -87,10 +87,12 @@ Result<std::unique_ptr<Watermark>> Watermark::open(rocksdb::FileSystem& fs,
 Result<MarkedRound> Watermark::load() {
   std::optional<MarkedRound> newest;
   std::string scratch(kSlotBytes, '\0');
+  std::size_t unreadable = 0;
   for (std::size_t slot = 0; slot < kSlots; ++slot) {
     rocksdb::Slice read;
     const auto status = file_->Read(slot * kSlotBytes, kSlotBytes, rocksdb::IOOptions(), &read,
                                     scratch.data(), nullptr);
+    if (!status.ok() && ++unreadable == kSlots) return store_error(status, "read " + path_);
     if (!status.ok()) continue;  // a sector that cannot be read is damaged, until it is written
     auto round = decode_round(read.ToStringView());
     if (round && (!newest || round->mark.state.round > newest->mark.state.round)) {

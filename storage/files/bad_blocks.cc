@@ -3,6 +3,8 @@
 #include <rocksdb/file_system.h>
 
 #include <algorithm>
+#include <array>
+#include <cerrno>
 #include <chrono>
 #include <cstdint>
 #include <cstring>
@@ -18,14 +20,22 @@ namespace {
 constexpr std::size_t kPieceBytes = 1 << 20;
 constexpr std::size_t kBlockBytes = 4096;
 constexpr int kTries = 5;
-constexpr std::chrono::milliseconds kPause{20};
+constexpr std::chrono::milliseconds kPause{40};
 
-rocksdb::IOStatus read_at(const rocksdb::FSRandomAccessFile& file, std::uint64_t at,
-                          std::size_t size, char* to) {
+Result<std::size_t> read_at(const rocksdb::FSRandomAccessFile& file, std::uint64_t at,
+                            std::span<char> to) {
   rocksdb::Slice got;
-  const auto status = file.Read(at, size, rocksdb::IOOptions(), &got, to, nullptr);
-  if (status.ok() && got.data() != to) std::memmove(to, got.data(), got.size());
-  return status;
+  const auto status = file.Read(at, to.size(), rocksdb::IOOptions(), &got, to.data(), nullptr);
+  if (!status.ok()) return fail(ErrorCode::kIo, status.ToString());
+  if (got.data() != to.data()) std::memmove(to.data(), got.data(), got.size());
+  return got.size();
+}
+
+bool reads_an_end(rocksdb::FSRandomAccessFile& file, std::uint64_t file_bytes) {
+  file.InvalidateCache(0, 0).PermitUncheckedError();  // A cached page says nothing about the disk.
+  std::array<char, 1> byte{};
+  return read_at(file, 0, byte) == 1U ||
+         (file_bytes > 0 && read_at(file, file_bytes - 1, byte) == 1U);
 }
 
 Status write_zeros(rocksdb::FileSystem& fs, const std::string& path,
@@ -43,6 +53,25 @@ Status write_zeros(rocksdb::FileSystem& fs, const std::string& path,
 
 }  // namespace
 
+bool is_media_error(std::string_view error) {
+  return std::ranges::any_of(std::array{EIO, ENODATA, EBADMSG, EILSEQ, EUCLEAN},
+                             [&](int number) { return error.contains(std::strerror(number)); });
+}
+
+Result<std::size_t> read_or_diagnose(rocksdb::FSRandomAccessFile& file, std::uint64_t file_bytes,
+                                     std::uint64_t at, std::span<char> to) {
+  bool is_bad_sector = true;
+  for (int attempt = 1;; ++attempt) {
+    auto read = read_at(file, at, to);
+    if (read) return read;
+    is_bad_sector =
+        is_bad_sector && is_media_error(read.error().message) && reads_an_end(file, file_bytes);
+    if (attempt == kTries)
+      return fail(is_bad_sector ? ErrorCode::kCorrupt : ErrorCode::kIo, read.error().message);
+    std::this_thread::sleep_for(kPause);
+  }
+}
+
 Result<std::string> read_past_bad_blocks(rocksdb::FileSystem& fs, const std::string& path) {
   std::uint64_t size = 0;
   std::unique_ptr<rocksdb::FSRandomAccessFile> file;
@@ -53,19 +82,16 @@ Result<std::string> read_past_bad_blocks(rocksdb::FileSystem& fs, const std::str
   std::vector<std::uint64_t> bad;
   for (std::uint64_t piece = 0; piece < size; piece += kPieceBytes) {
     const std::uint64_t end = std::min<std::uint64_t>(size, piece + kPieceBytes);
-    if (read_at(*file, piece, end - piece, bytes.data() + piece).ok()) continue;
+    if (read_at(*file, piece, std::span(bytes).subspan(piece, end - piece))) continue;
     for (std::uint64_t at = piece; at < end; at += kBlockBytes) {
-      const std::size_t length = std::min<std::uint64_t>(kBlockBytes, end - at);
-      for (int tries = 1; !(status = read_at(*file, at, length, bytes.data() + at)).ok(); ++tries) {
-        if (tries < kTries) {
-          std::this_thread::sleep_for(kPause);
-          continue;
-        }
-        if (bad.size() >= kMostBadBlocks) return file_error(status, "read " + path);
-        bad.push_back(at);
-        std::fill_n(bytes.data() + at, length, '\0');
-        break;
-      }
+      const auto block =
+          std::span(bytes).subspan(at, std::min<std::uint64_t>(kBlockBytes, end - at));
+      const auto read = read_or_diagnose(*file, size, at, block);
+      if (read) continue;
+      if (read.error().code != ErrorCode::kCorrupt || bad.size() >= kMostBadBlocks)
+        return fail(ErrorCode::kIo, "cannot read " + path + ": " + read.error().message);
+      bad.push_back(at);
+      std::ranges::fill(block, '\0');
     }
   }
   if (bad.empty()) return bytes;

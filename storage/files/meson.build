@@ -2,6 +2,7 @@ files_lib = static_library('andyx_files',
   files(
     'bad_blocks.cc',
     'crc32c.cc',
+    'guarded_files.cc',
     'log_writer.cc',
     'page_cache.cc',
     'record_file.cc',

@@ -104,7 +104,10 @@ Status read_from_disk(const std::string& path) {
 
 Status read_all_from_disk(const std::string& directory) {
   std::error_code error;
-  for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
+  // The iterator's operator++ would throw if the directory cannot be read.
+  for (std::filesystem::directory_iterator next(directory, error); next != end(next);
+       next.increment(error)) {
+    const std::filesystem::directory_entry& entry = *next;
     // A process loses its lock on a file with the first descriptor of it that it closes.
     if (!entry.is_regular_file(error) || entry.path().filename() == "LOCK") continue;
     if (entry.path().extension() == ".sst") continue;

@@ -138,6 +138,9 @@ Status TwinMender::heal_records(const std::string& name, bool manifest) {
     return std::tuple(copy.exists, copy.walked.whole_bytes, clean(copy.walked));
   };
   if (rank(other) > rank(best)) std::swap(best, other);
+  // An unreadable copy looks empty, and only a readable one may decide where both end.
+  if (!other.exists && size_of(best.path) != best.walked.file_bytes)
+    return fail(ErrorCode::kIo, "cannot read " + best.path + ", which has no mirror");
   const bool ends = !best.walked.damaged() && (!manifest || ends_like_power_failure(best.walked));
   if (!ends && !(manifest && other.exists && clean(other.walked))) {
     // The end of a WAL is RocksDB's to find, and its owner knows how much there must be.
@@ -265,8 +268,8 @@ Status TwinMender::heal_table(const std::string& name, bool whole) {
   const bool same = first_sum && first_sum == second_sum;
   const bool second_right = sum && second_sum == sum;
   const bool take_first =
-      same || (sum && first_sum == sum) || (!second_right && whole_for_rocksdb(first));
-  const bool take_second = !take_first && (second_right || whole_for_rocksdb(second));
+      same || (sum && first_sum == sum) || (!second_right && first_sum && whole_for_rocksdb(first));
+  const bool take_second = !take_first && second_sum && (second_right || whole_for_rocksdb(second));
   // Neither: RocksDB never finished it, and removes it; or it will say what is damaged.
   if (!take_first && !take_second) return {};
   if (!same) {

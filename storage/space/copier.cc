@@ -17,7 +17,7 @@ constexpr std::size_t kCopyStepBytes = 2 << 20;
 
 Status Copier::empty(std::span<const Generation> generations, const Rest& rest) {
   for (generations_ = generations; !is_done();) {
-    if (!parts_.health.room_to_copy())
+    if (!parts_.health.fits_copy(0))
       return fail(ErrorCode::kDiskFull, "the disk is too full to copy batches");
     const auto copied_bytes = copy_step(kCopyStepBytes);
     ANDYX_TRY(copied_bytes);

@@ -210,6 +210,8 @@ Status Eraser::erase(Generation generation, const Sealed& sealed, std::uint64_t 
 
 // The reclaimer deletes the generation before the pass ends.
 Status Eraser::copy(Generation generation) {
+  if (!parts_.health.room_to_copy())
+    return fail(ErrorCode::kDiskFull, "the disk is too full to copy batches");
   const std::uint64_t before = parts_.writer.counters().copied_bytes;
   ANDYX_TRY(Copier(parts_).empty({&generation, 1}, rest_));
   status_.written_bytes += parts_.writer.counters().copied_bytes - before;

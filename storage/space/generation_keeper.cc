@@ -136,6 +136,7 @@ Result<bool> GenerationKeeper::shrink_wasteful() {
   // Sources that wait for a flush are no reason to copy other generations.
   std::uint64_t freed_bytes = dead_bytes_of(sorted_sources_.waiting().sources), copied_bytes = 0;
   std::size_t punched = 0;
+  std::uint64_t waiting_bytes = UINT64_MAX;
   for (auto rank = ledger_.after({0, UINT32_MAX});
        rank && rank->first < 1 && punched + sources.size() < kGenerationsPerStep &&
        copied_bytes < kCopiedBytesPerStep;
@@ -147,12 +148,19 @@ Result<bool> GenerationKeeper::shrink_wasteful() {
     ANDYX_TRY(tried);
     if (*tried) {  // if that was not enough, it is copied next time
       ++punched;
-    } else if (parts_.health.room_to_copy() && ledger_.is_wasteful(generation, freed_bytes)) {
+    } else if (ledger_.is_wasteful(generation, freed_bytes)) {
+      const SpaceLedger::Space& space = ledger_.at(generation);
+      if (!parts_.health.fits_copy(copied_bytes + space.needed_bytes)) {
+        waiting_bytes = std::min(waiting_bytes, space.needed_bytes);
+        continue;
+      }
       sources.push_back(generation);
-      freed_bytes += ledger_.at(generation).dead_bytes();
-      copied_bytes += ledger_.at(generation).needed_bytes;
+      freed_bytes += space.dead_bytes();
+      copied_bytes += space.needed_bytes;
     }
   }
+  parts_.health.set_waiting_copy_bytes(
+      sources.empty() && waiting_bytes != UINT64_MAX ? waiting_bytes : 0);
   // In this order, the runs of a log merge. A source that cannot be emptied is tried again only
   // after it has changed.
   std::ranges::sort(sources);

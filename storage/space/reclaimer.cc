@@ -163,6 +163,10 @@ Eraser::Reclaimed Reclaimer::pass() {
   // On a full disk what is open takes no more batches, and may hold what was deleted, too.
   if (open_generation_is_due() || parts_.health.disk_full())
     (void)note(no_more(cut_open_generation()));
+  // A move can fail for lack of space, which the following parts may free.
+  const Status moved = parts_.database.segments().retry_moves();
+  if (!moved) run_again_in(kCutRetryPause);
+  if (!parts_.health.disk_full()) (void)note(no_more(moved));
   if (parts_.table.index().damaged())
     return {.result = fail(ErrorCode::kCorrupt, "the index is corrupt in both of its copies")};
 

@@ -127,6 +127,28 @@ TEST_CASE_FIXTURE(Copying, "the sources of copies are freed immediately if space
   check_intact(kKeptLogs);
 }
 
+TEST_CASE_FIXTURE(Copying, "a nearly full disk frees deleted batches as soon as a copy fits") {
+  const auto faults = use_faults();
+  options.sorts_generations = false;
+  options.min_free_bytes = 100'000'000;
+  fill_small_generation();
+  faults->set_free_bytes(1'000'000);
+  open();
+  for (LogId log = 1; log <= kWideLogs; ++log) {  // No gap contains a whole block.
+    if (log % 4 != 1) REQUIRE(shard->advance_start(log, end));
+  }
+  Recorder unused;
+  REQUIRE(wait_until([&] {
+    const Status rejected = shard->submit({.appends = {{1, batch_at(1, end)}}}, unused);
+    return rejected.error().message.contains("freeing the space of deleted messages requires 4");
+  }));
+  CHECK(shard->status().copied_bytes == 0);
+  faults->set_free_bytes(5'000'000);
+  CHECK(wait_until([&] { return shard->status().sealed_generations == 0; }));
+  for (LogId log = 1; log <= kWideLogs; log += 4)
+    CHECK(read_all(*shard, log, 0, kWidePayload) == end);
+}
+
 TEST_CASE_FIXTURE(Copying, "erasure removes deleted batches from a source that was being kept") {
   reclaim_into_open_generation();
   const std::string deleted = "log " + std::to_string(kWideLogs) + " offset ";

@@ -85,6 +85,20 @@ TEST_CASE("a segment that is being read stays open, however many others are read
   CHECK(read(12));
 }
 
+TEST_CASE("a bad sector is corruption, but an outage of any length is not") {
+  const OneSegment one;
+  const Place place{.file = 12, .record = 0, .at = 0, .size = 80};
+  for (int outage = 1; outage <= 12; ++outage) {
+    CAPTURE(outage);
+    one.files->fails = [left = outage](const std::string&) mutable { return left-- > 0; };
+    const auto read = one.segments->read(place);
+    CHECK((read || read.error().code == ErrorCode::kIo));
+  }
+  one.files->fails = [](const std::string&) { return false; };
+  one.files->bad_position = 50;
+  CHECK(one.segments->read(place).error().code == ErrorCode::kCorrupt);
+}
+
 TEST_CASE("a WAL file that RocksDB deletes is kept, and that is told once it is so") {
   const TempDir directory;
   const std::string database = directory.path() + "/db";

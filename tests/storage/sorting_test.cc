@@ -185,6 +185,28 @@ TEST_CASE_FIXTURE(Interleaved, "if a bad page destroys a step of sorting, its so
     CHECK(read_all(*shard, log, 0, kWidePayload) == (log == 7 ? 61 : end));
 }
 
+TEST_CASE_FIXTURE(Interleaved, "only lost appends move the ends of logs that the watermark omits") {
+  const auto append_to_many_logs = [&] {
+    WriteGroup group;
+    for (LogId log = 1'000; log < 1'400; ++log) group.appends.push_back({log, make_batch(log, 0)});
+    REQUIRE(write(*shard, std::move(group)) == ErrorCode::kOk);
+  };
+  sort_into_open_generation();
+  const Offset sorted_end = end;
+  append_rounds(1);
+  append_to_many_logs();
+  SUBCASE("a lost copy") {
+    kill_and_corrupt(3, 40, std::string(4'096, '\0'), 0);
+    CHECK(shard->log_state(3)->end_offset == end);
+    check_intact();
+  }
+  SUBCASE("a lost append") {
+    kill_and_corrupt(3, sorted_end, std::string(4'096, '\0'), 0);
+    CHECK(shard->log_state(3)->end_offset >= end);
+    CHECK_FALSE(shard->lost().empty());
+  }
+}
+
 TEST_CASE_FIXTURE(Interleaved, "an idle shard frees the sources of a large plan") {
   open();
   append_rounds(50);

@@ -3,6 +3,8 @@
 #include <pthread.h>
 
 #include <array>
+#include <cerrno>
+#include <cstring>
 #include <utility>
 
 namespace andyx::storage::test {
@@ -17,7 +19,8 @@ class File final : public rocksdb::FSRandomAccessFileOwnerWrapper {
                          rocksdb::IODebugContext* debug) const override {
     hook_.on_read(path_);
     hook_.on_request(path_, size);
-    if (hook_.fails(path_)) return rocksdb::IOStatus::IOError("injected");
+    const bool is_bad = hook_.bad_position >= offset && hook_.bad_position < offset + size;
+    if (is_bad || hook_.fails(path_)) return rocksdb::IOStatus::IOError(std::strerror(EIO));
     return FSRandomAccessFileOwnerWrapper::Read(offset, size, options, result, scratch, debug);
   }
   rocksdb::IOStatus Prefetch(std::uint64_t offset, std::size_t size,

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace andyx::storage::test {
@@ -21,6 +22,8 @@ class ReadHook final : public rocksdb::FileSystemWrapper {
   std::function<void(const std::string& path)> on_read = [](const std::string&) {};
   // A read for which this returns true fails with an I/O error.
   std::function<bool(const std::string& path)> fails = [](const std::string&) { return false; };
+  // Reads that include this position fail as they do at a bad sector.
+  std::optional<std::uint64_t> bad_position;
   // Is also called for each prefetch.
   std::function<void(const std::string& path, std::size_t bytes)> on_request =
       [](const std::string&, std::size_t) {};
