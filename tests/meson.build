@@ -112,6 +112,7 @@ subdir('integration')
 subdir('released')
 subdir('fault')
 subdir('stores')
+subdir('sweep')
 fault_test = executable('fault-test', fault_test_sources,
   override_options: test_options,
   dependencies: fault_test_dep)
@@ -135,7 +136,7 @@ test('kafka', find_program('kafka/run'), suite: 'kafka', timeout: 900, is_parall
   depends: [andyx_server, andyx_cli])
 test('suite-coverage', find_program('tools/suite_coverage_test.py'), suite: 'integration', timeout: 120,
   args: [meson.project_build_root(), protocol_tests, tools_tests, storage_tests, raft_tests, core_tests, server_tests,
-    integration_tests, fault_parts_tests, store_programs_with_cases])
+    integration_tests, fault_parts_tests, sweep_tests, store_programs_with_cases])
 if get_option('fuzzers')
   subdir('fuzz')
 endif

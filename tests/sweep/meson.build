@@ -1,0 +1,14 @@
+# This program replaces the file functions of the C library, so it shares no program with other tests. The
+# replacements are a separate unit, because they have the symbols of functions that the system's headers declare.
+sweep_tests = executable('sweep_tests',
+  files('directory_store_test.cc', 'file_faults.cc', 'raft_store_test.cc', 'shard_test.cc', 'sweep.cc'),
+  link_whole: static_library('file_calls', files('file_calls.cc'),
+    include_directories: root_inc,
+    override_options: test_options),
+  override_options: test_options,
+  dependencies: [storage_dep, raft_store_dep, objects_dep, doctest])
+foreach name : ['shard', 'raft_store', 'directory_store']
+  # The timeout allows for all runs, and each run has a shorter one.
+  test('sweep-' + name, sweep_tests, args: '--source-file=*/' + name + '_test.cc', suite: ['integration', 'recovery'],
+    timeout: 7200)
+endforeach
