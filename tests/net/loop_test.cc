@@ -119,6 +119,7 @@ TEST_CASE("a post needs no system call while the loop polls") {
   LoopThread thread;
   thread.loop().post([&] { thread.loop().stay_awake(60'000'000); });
   post_and_spin(thread.loop());
+  write_calls_of_this_thread();  // UBSan writes to a pipe when it first checks the stream's type.
   const std::uint64_t before = write_calls_of_this_thread();
   for (int i = 0; i < 100; ++i) post_and_spin(thread.loop());
   CHECK(write_calls_of_this_thread() == before);

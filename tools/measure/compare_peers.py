@@ -248,12 +248,12 @@ class AndyX(System):
                    kinds=NATIVE - {Kind.BURSTS}))
 
     def find(self):
+        version = run([str(self.tools.server), "--version"]) if self.tools.server.exists() else ""
+        if "unoptimized" in version:
+            raise Failed(f"{self.tools.server} is unoptimized, so its speed means nothing; use the build of tools/quickstart")
         for program in (self.tools.server, self.tools.bench, self.tools.cli):
             if not program.exists():
                 raise Failed(f"{program} is not built")
-        version = run([str(self.tools.server), "--version"])
-        if "unoptimized" in version:
-            raise Failed(f"{self.tools.server} is unoptimized, so its speed means nothing; use the build of tools/quickstart")
         return version.split()[-1]
 
     def start(self, contestant, directory):

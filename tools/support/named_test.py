@@ -51,7 +51,7 @@ def run_suites(build: Path, tests: list[Any], filters: list[str]) -> bool:
 
 
 def has_cases(command: list[str], filters: list[str]) -> bool:
-    return "current filters: 0\n" not in output_of(*command, *filters, "--count")
+    return re.search(r"current filters: [1-9]", output_of(*command, *filters, "--count")) is not None
 
 
 def sources_of(target: Any) -> set[Path]:
@@ -83,7 +83,7 @@ def run_cpp_file(build: Path, file: Path, case: str) -> bool:
     targets = [target for target in introspect(build, "targets") if file in sources_of(target)]
     programs = {Path(program).resolve() for target in targets for program in target["filename"]}
     tests = [test for test in tests if doctest_command(build, test, programs) and selects(test, file)]
-    if not tests:
+    if not tests or not file.is_relative_to(ROOT / "tests"):  # Some suites have the server as an argument.
         give_up(f"no suite contains {file}; a file of tests must be listed in the meson.build of its folder")
     build_suites(build, tests)
     # In a filter of doctest, a comma separates alternatives.
