@@ -48,6 +48,12 @@ class GuardedFile final : public Wrapper {
   rocksdb::IOStatus Read(std::uint64_t at, std::size_t bytes, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
+    // RocksDB reads the footer of an empty table, and reports that read of no bytes as an I/O
+    // error.
+    if (bytes == 0) {
+      *result = {scratch, 0};
+      return rocksdb::IOStatus::OK();
+    }
     return files_.after_read(path_, Wrapper::Read(at, bytes, options, result, scratch, debug));
   }
 
