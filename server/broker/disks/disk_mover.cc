@@ -111,9 +111,13 @@ void DiskMover::sort_by_danger(std::vector<Move>& moves, const Image& image) con
 
 // As between nodes, the number of replicas and their bytes count equally.
 std::vector<DiskMover::Move> DiskMover::plan(const Image& image) const {
-  const bool evens_out = !image.balancing_paused;
   constexpr double kStartAbove = 1.25, kStopBelow = 1.05, kMinReplicaBytes = 256 * limits::kMiB;
   const std::vector<DiskState> states = set_.states();
+  // A disk that has returned looks empty until its replicas have been opened again.
+  const bool evens_out =
+      !image.balancing_paused && std::ranges::none_of(states, [](const DiskState& state) {
+        return state.is_retired && state.replicas > 0;
+      });
   std::vector<DiskContent> disks;
   double bytes = 0, count = 1;
   for (DiskIndex disk = 0; disk < states.size(); ++disk) {

@@ -62,7 +62,8 @@ std::string DiskSet::name_of(DiskIndex disk) const {
 
 void DiskSet::add(NodeDisk disk, const std::set<PartitionId>& stored) {
   assert(disk.isolated != nullptr && count_ < kMaxIndexes);
-  const DiskState state{.status = disk.isolated->recent_status()};
+  DiskState state{.status = disk.isolated->recent_status()};
+  state.device_free_bytes = state.status.free_bytes;
   const Lock lock(mutex_);
   const DiskIndex index = count_;
   for (DiskIndex earlier = 0; earlier < index; ++earlier) {
@@ -78,6 +79,19 @@ void DiskSet::add(NodeDisk disk, const std::set<PartitionId>& stored) {
   states_.push_back(state);
   ++count_;
   ++error_changes_;
+  share_free_space(disks_[index].device);
+}
+
+// All disks of a device change at once, because balancing compares their capacities.
+void DiskSet::share_free_space(std::uint64_t device) {
+  std::vector<DiskState*> sharing;
+  for (DiskIndex index = 0; index < states_.size(); ++index) {
+    if (disks_[index].device != device) continue;
+    states_[index].status.free_bytes = 0;
+    if (!states_[index].is_offline()) sharing.push_back(&states_[index]);
+  }
+  for (DiskState* state : sharing)
+    state->status.free_bytes = state->device_free_bytes / sharing.size();
 }
 
 void DiskSet::give_up(DiskIndex disk) {
@@ -102,15 +116,9 @@ void DiskSet::refresh() {
       status = disk.shard->status();
     }
     const Lock lock(mutex_);
-    std::uint64_t sharing = 1;
-    bool was_replaced = false;
-    for (DiskIndex other = 0; other < all.size(); ++other) {
-      if (other != index && all[other].device == disk.device && !states_[other].is_offline())
-        ++sharing;
-      was_replaced =
-          was_replaced || (other > index && all[other].path == disk.path && all[other].shard);
-    }
-    status.free_bytes = status.error == ErrorCode::kStorageFailed ? 0 : status.free_bytes / sharing;
+    const bool was_replaced = std::ranges::any_of(
+        all.subspan(index + 1),
+        [&](const NodeDisk& other) { return other.path == disk.path && other.shard; });
     DiskState& state = states_[index];
     assert(!state.is_offline() || index == 0 || status.error != ErrorCode::kOk);
     if (state.status.error != status.error) ++error_changes_;
@@ -118,7 +126,9 @@ void DiskSet::refresh() {
     if (stalled_ms < DiskThreads::kStalledMs &&
         std::exchange(rejected_reads_[index], rejected) != rejected)
       ++error_changes_;
+    state.device_free_bytes = status.free_bytes;
     state.status = std::move(status);
+    share_free_space(disk.device);
     state.stalled_ms = stalled_ms;
     if (was_replaced && state.replicas == 0) state.is_retired = true;
   }

@@ -42,9 +42,10 @@ struct NodeDisk {
 struct DiskState {
   storage::ShardStatus status{};
   std::uint32_t replicas = 0;
-  std::uint64_t stalled_ms = 0;  // how long a read has been waiting
-  bool is_given_up = false;      // an operator has accepted its loss
-  bool is_retired = false;       // it is offline, and a later index has taken its place
+  std::uint64_t stalled_ms = 0;         // how long a read has been waiting
+  bool is_given_up = false;             // an operator has accepted its loss
+  bool is_retired = false;              // it is offline, and a later index has taken its place
+  std::uint64_t device_free_bytes = 0;  // of which `status` has this disk's share
 
   bool is_offline() const { return status.error == ErrorCode::kStorageFailed; }
   bool accepts_writes() const {
@@ -170,6 +171,7 @@ class DiskSet {
   using Lock = std::unique_lock<std::mutex>;
 
   const std::shared_ptr<Route>& route_of(PartitionId id);
+  void share_free_space(std::uint64_t device);
   void set_disk(Route& route, DiskIndex disk);
   std::optional<DiskIndex> best_disk(PartitionId id) const;
   std::optional<DiskIndex> returned_as(DiskIndex disk) const;
