@@ -49,7 +49,9 @@ Status check_backup_age(const BackupName& name, std::int64_t age_ms, std::int64_
 Status verify_backups(const BackupArguments& arguments) {
   const auto store = open_object_store(arguments.store);
   ANDYX_TRY(store);
-  Downloader downloader(**store, {.on_retry = print_to_stderr, .on_progress = print_to_stderr});
+  Downloader downloader(**store, {.on_retry = print_to_stderr,
+                                  .on_progress = print_to_stderr,
+                                  .on_unreadable = print_to_stderr});
   const auto backups = list_backups(downloader.store());
   ANDYX_TRY(backups);
   if (!newest_consistent(*backups))

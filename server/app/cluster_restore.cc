@@ -82,7 +82,9 @@ class ClusterRestore {
         storage_(storage),
         output_(output),
         target_{arguments.data_dir, arguments.node_id},
-        downloader_(store, {.on_retry = output.progress, .on_progress = output.progress}),
+        downloader_(store, {.on_retry = output.progress,
+                            .on_progress = output.progress,
+                            .on_unreadable = output.progress}),
         store_(downloader_.store()) {}
 
   Status run() {

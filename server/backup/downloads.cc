@@ -5,6 +5,7 @@
 #include <cassert>
 #include <cstring>
 #include "protocol/batch/checksum.h"
+#include "server/core/backup/manifest.h"
 #include "server/core/backup/object_header.h"
 
 namespace andyx::server {
@@ -19,12 +20,28 @@ Downloader::Downloader(ObjectStore& plain, DownloadOptions options)
     : options_(std::move(options)),
       next_progress_line_(net::steady_now() + std::chrono::seconds(1)),
       store_(plain, {.duration = options_.patience,
-                     .is_wanted =
-                         [this] {
-                           return !is_abandoning_ && (!options_.is_wanted || options_.is_wanted());
-                         },
+                     .is_wanted = [this] { return is_wanted(); },
                      .on_retry = [this](const StoreRetry& retry) { show_retry(retry); }}),
+      salvaging_(store_, kManifestFolder, std::bind_front(&Downloader::may_give_up, this)),
       threads_(kConcurrentDownloads, SIZE_MAX, "andyx-download") {}
+
+ObjectStore& Downloader::store() {
+  if (options_.on_unreadable) return salvaging_;
+  return store_;
+}
+
+bool Downloader::is_wanted() const {
+  return !is_abandoning_ && (!options_.is_wanted || options_.is_wanted());
+}
+
+bool Downloader::may_give_up(const std::string& key, const Error& cause) {
+  if (!is_wanted()) return false;  // Its retries were cut short.
+  const std::scoped_lock lock(mutex_);
+  options_.on_unreadable(
+      fmt::format("{} counts as corrupt, because it is unreadable although the store works: {}. {}",
+                  key, cause.message, cause.refused ? cause.remedy() : "Check the store's disks."));
+  return true;
+}
 
 void Downloader::show_retry(const StoreRetry& retry) {
   const std::scoped_lock lock(mutex_);

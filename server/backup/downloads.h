@@ -18,6 +18,7 @@
 #include "server/core/backup/chunk_index.h"
 #include "server/core/backup/object_encoding.h"
 #include "server/objects/patient_store.h"
+#include "server/objects/salvaging_store.h"
 #include "server/runtime/read_pool.h"
 
 namespace andyx::server {
@@ -28,6 +29,9 @@ struct DownloadOptions {
   std::function<bool()> is_wanted{};                             // false ends the retries
   // They get a line for people at most once a second, on any thread, but never concurrently.
   std::function<void(const std::string&)> on_retry{}, on_progress{};
+  // If this is set, an object that cannot be read although the store works counts as corrupt. It
+  // gets one line for each.
+  std::function<void(const std::string&)> on_unreadable{};
 };
 
 class Downloader {
@@ -35,7 +39,7 @@ class Downloader {
   // `plain` must outlive this object.
   Downloader(ObjectStore& plain, DownloadOptions options);
 
-  ObjectStore& store() { return store_; }  // retries every call
+  ObjectStore& store();  // retries every call
   std::size_t memory_bytes() const { return options_.memory_bytes; }
   // Calls `text` only if a line is due.
   void show_progress(const std::function<std::string()>& text);
@@ -43,12 +47,15 @@ class Downloader {
  private:
   friend class DownloadQueue;
   void show_retry(const StoreRetry& retry);
+  bool is_wanted() const;
+  bool may_give_up(const std::string& key, const Error& cause);
 
   const DownloadOptions options_;
   std::mutex mutex_;
   net::Instant next_retry_line_, next_progress_line_;
   std::atomic<bool> is_abandoning_ = false;
   PatientStore store_;
+  SalvagingStore salvaging_;
   ReadPool threads_;
 };
 

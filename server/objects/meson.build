@@ -14,6 +14,7 @@ objects_dep = declare_dependency(
       's3_errors.cc',
       's3_location.cc',
       's3_store.cc',
+      'salvaging_store.cc',
       'signature.cc',
       'xml.cc',
     ),

@@ -6,6 +6,7 @@
 
 #include "protocol/base/escaped_text.h"
 #include "protocol/text/encodings.h"
+#include "server/objects/store_support.h"
 
 namespace andyx::server::objects {
 namespace {
@@ -126,7 +127,7 @@ Diagnosis diagnose(const net::HttpResponse& response, const Xml& body,
         retry);
   };
   if (status == 429 || is_throttling(code))
-    return because("the store is throttling requests",
+    return because(kThrottlingCause,
                    "If this continues, check the request limits of the store and of its KMS key.",
                    Retry::kAfterLongBackoff);
   if (code == "NoSuchBucket" || code == "InvalidBucketName")
@@ -153,7 +154,7 @@ Diagnosis diagnose(const net::HttpResponse& response, const Xml& body,
         "the bucket has another region or endpoint",
         "Check --object-store-region, --object-store-endpoint and --object-store-addressing.");
   if (code == "InvalidObjectState")
-    return because("the object is archived",
+    return because(kArchivedCause,
                    "Restore it, and remove the bucket's lifecycle rule that archives objects.");
   if (status == 401 || status == 403)
     return because("access is denied to the credentials from " + request.credential_source,

@@ -6,6 +6,7 @@ objects_test_sources = files(
   'http_client_test.cc',
   'patient_store_test.cc',
   's3_store_test.cc',
+  'salvaging_store_test.cc',
   'signature_test.cc',
 )
 

@@ -21,7 +21,7 @@ from support.nodes import ENVIRONMENT, Node, run_program
 from support.packages import SERVER
 from support.records import fetch
 from support.restored_logs import BackedUp, back_up_small_cluster, committed, end_offset
-from support.served_store import ServedStore
+from support.served_store import ServedStore, s3_error
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
 
@@ -157,6 +157,29 @@ def test_a_damaged_object_costs_only_its_own_messages(servers: Servers, original
         key = path.relative_to(original.store.path)
         print(f"{key} is {way}")
         check_one_object(servers, original, tmp_path / str(index), key, way, rng)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_an_unreadable_object_costs_only_its_own_messages(servers: Servers, original: BackedUp, tmp_path: Path, kind: str) -> None:
+    store = copy_of(original, tmp_path)
+    path = store.objects(kind)[-1]
+    key = str(path.relative_to(store.path))
+    with ServedStore(store) as s3:
+        s3.rule = lambda _, asked: s3_error(403, "AccessDenied") if asked == key else None
+        denied = [try_restore(servers.new_node(), *s3.options, "--read-only", *allow) for allow in ([], [ALLOW])]
+    path.write_bytes(bytes(path.stat().st_size))
+    corrupt = [try_restore(servers.new_node(), *store.options, "--read-only", *allow) for allow in ([], [ALLOW])]
+    assert [result.returncode for result in denied] == [corrupt[0].returncode, 0], denied[1].stderr
+    partitions = [re.findall(r"(/\S+ partition \d+: .*?)(?:, because.*)?\n", results[1].stdout) for results in (denied, corrupt)]
+    assert partitions[0] == partitions[1] != []
+    assert "AccessDenied" in denied[1].stderr or kind in ("indexes", "owner")
+
+
+def test_a_denial_of_all_chunks_gives_up_none(servers: Servers, original: BackedUp) -> None:
+    with ServedStore(original.store) as s3:
+        s3.rule = lambda _, key: s3_error(403, "AccessDenied") if key.startswith("chunks/") else None
+        result = try_restore(servers.new_node(), *s3.options, "--read-only", ALLOW)
+    assert (result.returncode, "AccessDenied" in result.stderr, "counts as corrupt" in result.stderr) == (3, True, False)
 
 
 def holding(store: Store, folder: str, text: str) -> list[Path]:
