@@ -2,6 +2,7 @@
 #include "storage/key_store.h"
 
 #include <algorithm>
+#include <cassert>
 #include <chrono>
 #include <cstdlib>
 #include <utility>
@@ -9,7 +10,6 @@
 #include "protocol/base/try.h"
 #include "storage/files/file_error.h"
 #include "storage/files/whole_file.h"
-#include "storage/steady_time.h"
 
 namespace andyx::storage {
 namespace {
@@ -61,6 +61,7 @@ Status KeyStore::read_files() {
   if (!catalog_.decode(bytes)) return fail(ErrorCode::kCorrupt, path + " is corrupt");
   for (const auto& table : catalog_.tables) {
     table->path = table_path(table->summary.number);
+    table->patience_ms = options_.rebuild_after_ms;
     ANDYX_TRY(table->open(*options_.fs));
   }
   for (const auto& table : catalog_.tables) std::erase(obsolete_files_, table->path);
@@ -70,6 +71,7 @@ Status KeyStore::read_files() {
 Status KeyStore::load(std::vector<LogId> logs) {
   Status loaded = read_files();
   const Lock lock(mutex_);
+  assert(indexes_.empty() && !is_active_);
   if (!loaded) catalog_ = {};
   std::ranges::sort(logs);
   for (const SavedKeyIndex& index : catalog_.indexes) {
@@ -89,13 +91,13 @@ const KeyStore::Index& KeyStore::index_of(LogId log) const {
 
 void KeyStore::start_thread() {
   if (!is_closing_ && !std::exchange(is_active_, true))
-    thread_ = std::thread([self = shared_from_this()] { self->run(); });
+    thread_ = net::Thread("andyx-keys", [self = shared_from_this()] { self->run(); });
 }
 
 Status KeyStore::wait_for_room(Lock& lock, LogId log) {
   if (options_.health->disk_full())
     return fail(ErrorCode::kDiskFull, "the disk of " + options_.directory + " is full");
-  if (steady_us() < corrupt_at_us_ + corruption_pause_us_) {
+  if (clock_us() < corrupt_at_us_ + corruption_pause_us_) {
     return fail(ErrorCode::kIo, "the key indexes were corrupt repeatedly: " + corruption_.message,
                 "Check the disk, and replace it if it is faulty.");
   }
@@ -140,7 +142,7 @@ Result<KeyIndexHead> KeyStore::write(LogId log, const KeyIndexWrite& write) {
     run_bytes_ += run->size() * sizeof(StoredKey);
     index.runs.push_back(std::move(run));
   }
-  flush_at_us_ = std::min(flush_at_us_, steady_us() + (options_.flush_after_ms * 1'000));
+  flush_at_us_ = std::min(flush_at_us_, clock_us() + (options_.flush_after_ms * 1'000));
   start_thread();
   if (is_flush_due(index) && !std::exchange(needs_flush_, true)) changed_.notify_all();
   return head;
@@ -155,13 +157,13 @@ void KeyStore::drop(LogId log) {
   const Lock lock(mutex_);
   if (indexes_.erase(log) == 0) return;
   has_deleted_index_ = true;
-  flush_at_us_ = std::min(flush_at_us_, steady_us() + (options_.flush_after_ms * 1'000));
+  flush_at_us_ = std::min(flush_at_us_, clock_us() + (options_.flush_after_ms * 1'000));
 }
 
 // If the disk corrupts every new table, the pause before the next build doubles each time.
 void KeyStore::discard_all(const Error& cause) {
   constexpr std::int64_t kMaxPauseUs = 600'000'000;
-  const std::int64_t now_us = steady_us();
+  const std::int64_t now_us = clock_us();
   const bool is_repeated = corrupt_at_us_ != 0 && now_us < corrupt_at_us_ + (2 * kMaxPauseUs);
   const std::int64_t pause_us = std::max(2 * corruption_pause_us_, options_.retry_after_ms * 1'000);
   corruption_pause_us_ = is_repeated ? std::min(pause_us, kMaxPauseUs) : 0;
@@ -217,6 +219,8 @@ Result<KeyIndexRows> KeyStore::read(LogId log, const KeyIndexRead& read) {
   if (status) return found;
   lock.lock();
   const bool is_first = index_of(log).id == index.id;
+  if (is_first && status.error().code != ErrorCode::kCorrupt)
+    return std::unexpected(status.error());
   if (is_first) discard_all(status.error());
   lock.unlock();
   return KeyIndexRows{.corruption = is_first ? status.error().message : ""};
@@ -233,7 +237,7 @@ void KeyStore::close() {
   Lock lock(mutex_);
   is_closing_ = true;
   changed_.notify_all();
-  std::thread thread = std::move(thread_);
+  net::Thread thread = std::move(thread_);
   if (!thread.joinable()) return;
   is_abandoned_ = !changed_.wait_for(lock, std::chrono::milliseconds(options_.max_wait_ms),
                                      [this] { return has_ended_; });

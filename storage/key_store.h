@@ -9,14 +9,13 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <memory>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <unordered_map>
 #include <vector>
 
+#include "protocol/net/threads.h"
 #include "storage/background_budget.h"
 #include "storage/key_merge.h"
 #include "storage/shard_health.h"
@@ -33,6 +32,7 @@ struct KeyStoreOptions {
   std::int64_t flush_after_ms = 5'000;  // bounds what is indexed again after a crash
   std::int64_t retry_after_ms = 1'000;  // after a failure
   std::int64_t max_wait_ms = 5'000;     // of a write or close() for the thread
+  std::int64_t rebuild_after_ms = 60'000;  // of reads that keep failing
 };
 
 class KeyStore : public std::enable_shared_from_this<KeyStore> {
@@ -64,6 +64,7 @@ class KeyStore : public std::enable_shared_from_this<KeyStore> {
   };
   using Lock = std::unique_lock<std::mutex>;
 
+  static std::int64_t clock_us() { return static_cast<std::int64_t>(net::monotonic_ns() / 1'000); }
   Status read_files();
   std::string table_path(std::uint64_t number) const;
   Status find_rows(const Index& index, const KeyTables& tables, const KeyIndexRead& read,
@@ -98,7 +99,7 @@ class KeyStore : public std::enable_shared_from_this<KeyStore> {
   KeyBlockCache cache_;
 
   mutable std::mutex mutex_;  // is never held during I/O, sorting or merging
-  std::condition_variable changed_;
+  net::Condition changed_;
   std::unordered_map<LogId, Index> indexes_;
   KeyCatalog catalog_;  // Only the thread changes its indexes and tables.
   std::size_t run_bytes_ = 0, catalog_bytes_ = 0;
@@ -109,7 +110,7 @@ class KeyStore : public std::enable_shared_from_this<KeyStore> {
   Status flushed_;                   // the result of the last attempt
   Error corruption_;
   std::int64_t corruption_pause_us_ = 0, corrupt_at_us_ = 0;
-  std::thread thread_;  // starts with the first change
+  net::Thread thread_;  // starts with the first change
   bool is_active_ = false, is_closing_ = false, has_ended_ = false;
   std::atomic<bool> is_abandoned_{false};
 

@@ -8,6 +8,8 @@
 #include <type_traits>
 
 #include "protocol/base/try.h"
+#include "protocol/net/environment.h"
+#include "storage/files/bad_blocks.h"
 #include "storage/files/crc32c.h"
 #include "storage/files/file_error.h"
 
@@ -31,16 +33,26 @@ struct KeyFilterBits {
   std::uint64_t word = 0, mask = 0;
 };
 
+bool stays_unreadable(const KeyTable& table) {
+  const std::uint64_t now_ns = net::monotonic_ns();
+  std::uint64_t since_ns = 0;
+  if (table.failing_since_ns.compare_exchange_strong(since_ns, now_ns)) since_ns = now_ns;
+  return now_ns >= since_ns + (static_cast<std::uint64_t>(table.patience_ms) * 1'000'000);
+}
+
 Status read_key_block(const KeyTable& table, const KeyBlockRef& block, char* to) {
-  rocksdb::Slice read;
-  const auto status = table.file->Read(block.position, block.bytes, {}, &read, to, nullptr);
-  if (!status.ok() || read.size() != block.bytes ||
-      files::extend_crc32c(0, read.data(), read.size()) != block.checksum) {
-    return fail(ErrorCode::kCorrupt, "cannot read " + table.path + ": " +
-                                         (status.ok() ? "wrong checksum" : status.ToString()));
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    const auto read = files::read_or_diagnose(*table.file, table.summary.bytes, block.position,
+                                              {to, block.bytes});
+    if (!read) {
+      return fail(stays_unreadable(table) ? ErrorCode::kCorrupt : read.error().code,
+                  "cannot read " + table.path + ": " + read.error().message);
+    }
+    if (table.failing_since_ns != 0) table.failing_since_ns = 0;
+    if (*read == block.bytes && files::extend_crc32c(0, to, *read) == block.checksum) return {};
+    table.file->InvalidateCache(0, 0).PermitUncheckedError();
   }
-  if (read.data() != to) std::memcpy(to, read.data(), read.size());
-  return {};
+  return fail(ErrorCode::kCorrupt, "cannot read " + table.path + ": wrong checksum");
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <rocksdb/file_system.h>
 
 #include <array>
+#include <atomic>
 #include <compare>
 #include <cstdint>
 #include <memory>
@@ -85,6 +86,10 @@ struct KeyTable {
   std::string path;
   KeyTableSummary summary{};
   std::unique_ptr<rocksdb::FSRandomAccessFile> file{};
+  // A table can be as small as one bad sector, which looks like an outage that never ends. It
+  // counts as corrupt if all of its reads have failed for this long.
+  std::int64_t patience_ms = 0;
+  mutable std::atomic<std::uint64_t> failing_since_ns{0};
 };
 
 class KeyTableWriter {

@@ -1,15 +1,13 @@
 // The thread of a KeyStore: flushes, merges and the catalog. A merge pauses between steps for the
 // flushes and for the merges of newer tables that are due, so a large one delays nothing.
-#include <pthread.h>
-
 #include <algorithm>
+#include <cassert>
 #include <chrono>
 #include <utility>
 
 #include "protocol/base/try.h"
 #include "storage/files/whole_file.h"
 #include "storage/key_store.h"
-#include "storage/steady_time.h"
 
 namespace andyx::storage {
 
@@ -25,7 +23,6 @@ std::uint64_t KeyStore::writable_bytes() const {
 }
 
 void KeyStore::run() {
-  pthread_setname_np(pthread_self(), "andyx-keys");
   const std::chrono::milliseconds tick(std::min(options_.retry_after_ms, options_.flush_after_ms));
   Lock lock(mutex_);
   for (bool is_last = false; !is_last && !options_.health->fenced();) {
@@ -45,10 +42,10 @@ void KeyStore::run() {
 // The tables before `first_table` belong to merges that have paused.
 void KeyStore::maintain(std::size_t first_table) {
   do {
-    if (steady_us() < retry_flush_us_) continue;
+    if (clock_us() < retry_flush_us_) continue;
     Status status = flush();
     if (Status saved = save_catalog(); status) status = std::move(saved);
-    if (!status) retry_flush_us_ = steady_us() + (options_.retry_after_ms * 1'000);
+    if (!status) retry_flush_us_ = clock_us() + (options_.retry_after_ms * 1'000);
     const Lock lock(mutex_);
     flushed_ = std::move(status);
     changed_.notify_all();
@@ -57,7 +54,7 @@ void KeyStore::maintain(std::size_t first_table) {
 
 Status KeyStore::flush() {
   Lock lock(mutex_);
-  const bool is_due = needs_flush_ || flush_at_us_ <= (is_closing_ ? INT64_MAX - 1 : steady_us());
+  const bool is_due = needs_flush_ || flush_at_us_ <= (is_closing_ ? INT64_MAX - 1 : clock_us());
   if (!is_due || has_corrupt_tables_) return {};
   if (catalog_.tables.size() >= kMaxTables && !is_closing_) return merged_;
   SavedKeyIndexes heads;
@@ -82,7 +79,7 @@ Status KeyStore::flush() {
 
   lock.lock();
   if (!written) {
-    flush_at_us_ = std::min({flush_at_us_, due_us, steady_us()});
+    flush_at_us_ = std::min({flush_at_us_, due_us, clock_us()});
     return written;
   }
   replace_tables(end, table);
@@ -90,6 +87,7 @@ Status KeyStore::flush() {
   run_bytes_ = 0;
   needs_flush_ = false;
   for (auto& [log, index] : indexes_) {
+    assert(index.flushing_runs <= index.runs.size());
     const auto flushed = static_cast<std::ptrdiff_t>(std::exchange(index.flushing_runs, 0));
     index.runs.erase(index.runs.begin(), index.runs.begin() + flushed);
     for (const auto& run : index.runs) run_bytes_ += run->size() * sizeof(StoredKey);
@@ -137,7 +135,7 @@ Status KeyStore::save_catalog() {
 
 // A merge removes rows according to the catalog's heads, because a crash loses the newer ones.
 bool KeyStore::merge_next(std::size_t first_table) {
-  const std::int64_t began_us = steady_us();
+  const std::int64_t began_us = clock_us();
   if (const Lock lock(mutex_); is_closing_ || has_corrupt_tables_ || began_us < retry_merge_us_)
     return false;
   const KeyCatalog::Range range = catalog_.plan_merge(first_table, writable_bytes());
@@ -160,8 +158,8 @@ bool KeyStore::merge_next(std::size_t first_table) {
     if (!has_corrupt_tables_) discard_all(merged_.error());
   } else if (merged_.error().code != ErrorCode::kShuttingDown) {
     constexpr std::int64_t kPausePerLostTime = 10, kMaxPauseUs = 600'000'000;
-    retry_merge_us_ = steady_us() + (options_.retry_after_ms * 1'000) +
-                      std::min(kPausePerLostTime * (steady_us() - began_us), kMaxPauseUs);
+    retry_merge_us_ = clock_us() + (options_.retry_after_ms * 1'000) +
+                      std::min(kPausePerLostTime * (clock_us() - began_us), kMaxPauseUs);
   }
   return merged_.has_value();
 }
@@ -170,6 +168,7 @@ bool KeyStore::merge_next(std::size_t first_table) {
 Status KeyStore::write_table(KeyMerge& merge, KeyCatalog::Range replaced, KeyTable& table) {
   table.summary.number = next_table_++;
   table.path = table_path(table.summary.number);
+  table.patience_ms = options_.rebuild_after_ms;
   const auto write = [&]() -> Status {
     ANDYX_TRY(files::make_directory(*options_.fs, options_.directory));
     KeyTableWriter writer(*options_.fs, table);
@@ -203,6 +202,7 @@ Status KeyStore::write_table(KeyMerge& merge, KeyCatalog::Range replaced, KeyTab
 }
 
 void KeyStore::replace_tables(KeyCatalog::Range replaced, const std::shared_ptr<KeyTable>& table) {
+  assert(replaced.from <= replaced.to && replaced.to <= catalog_.tables.size());
   KeyTables tables;
   for (std::size_t at = 0; at <= catalog_.tables.size(); ++at) {
     if (at == replaced.from && table && table->summary.rows > 0) tables.push_back(table);

@@ -68,7 +68,7 @@ storage_lib = static_library('andyx_storage',
   override_options: always_optimized + one_unity_file,
   kwargs: precompiled_header,
   include_directories: root_inc,
-  dependencies: [files_dep, protocol_dep, rocksdb, xxhash, threads])
+  dependencies: [files_dep, net_dep, protocol_dep, rocksdb, xxhash, threads])
 
 # Replaces RocksDB's own CRC32C at dynamic linking: it has to be in every executable as a whole, with
 # default visibility, beside the shared librocksdb.

@@ -280,12 +280,29 @@ TEST_CASE("a corrupt key store that cannot be cleaned up recovers after the next
   CHECK(keys.offset_of(1, 99) == 99);
 }
 
+TEST_CASE("read errors that pass fail lookups, but do not delete the key indexes") {
+  std::atomic<bool> fails = false;
+  TestKeyStore keys;
+  const auto hook = std::make_shared<ReadHook>();
+  hook->fails = [&](const std::string&) { return fails.load(); };
+  keys.fill(1, 10);
+  keys.options.fs = hook;
+  REQUIRE(keys.reopen());
+  fails = true;
+  const auto failed = keys.store->read(1, latest_of(3));
+  REQUIRE_FALSE(failed);
+  CHECK(failed.error().code == ErrorCode::kIo);
+  fails = false;
+  CHECK(keys.offset_of(1, 3) == 3);
+}
+
 TEST_CASE("a key store whose tables are never readable pauses the builds") {
   TestKeyStore keys;
   const auto unreadable = std::make_shared<ReadHook>();
   unreadable->fails = [](const std::string&) { return true; };
   keys.options.fs = unreadable;
   keys.options.retry_after_ms = 600'000;
+  keys.options.rebuild_after_ms = 0;
   REQUIRE(keys.reopen());
   for (int build = 0; build < 2; ++build) {
     keys.fill(1, 10);

@@ -11,6 +11,7 @@ SIMULATED = (
     "server/",
     "raft/core/",
     "raft/host/",
+    "storage/key_",
     "protocol/base/",
     "protocol/batch/",
     "protocol/frame/",
