@@ -76,21 +76,6 @@ rocksdb::ReadOptions read_options(Caching caching) {
   return options;
 }
 
-// The batch of a row, where it is whole.
-Result<batch::Header> check_batch(const BatchKey& key, const std::optional<Place>& place,
-                                  const Result<SharedBytes>& bytes) {
-  if (!bytes) return std::unexpected(bytes.error());
-  const auto header = batch::read_header(bytes->span());
-  if (!header) return header;
-  if (header->size_bytes != bytes->size() || header->last_offset() != key.last_offset ||
-      (place && !head_is_whole(*place, bytes->span()))) {
-    return fail(ErrorCode::kCorrupt, "its header is corrupt");
-  }
-  if (Status whole = batch::verify_checksum(bytes->span(), *header); !whole)
-    return std::unexpected(whole.error());
-  return header;
-}
-
 // The key of an extent can be past the end of a run that was shortened.
 std::string end_of_rows(Generation generation, LogId log) {
   return encode_key({generation, log, kNoOffset});
@@ -214,6 +199,20 @@ std::uint32_t Database::unflushed_memtables() {
     most = std::max(most, count);
   }
   return static_cast<std::uint32_t>(most);
+}
+
+Result<batch::Header> check_batch(const BatchKey& key, const std::optional<Place>& place,
+                                  const Result<SharedBytes>& bytes) {
+  if (!bytes) return std::unexpected(bytes.error());
+  const auto header = batch::read_header(bytes->span());
+  if (!header) return header;
+  if (header->size_bytes != bytes->size() || header->last_offset() != key.last_offset ||
+      (place && !head_is_whole(*place, bytes->span()))) {
+    return fail(ErrorCode::kCorrupt, "its header is corrupt");
+  }
+  if (Status whole = batch::verify_checksum(bytes->span(), *header); !whole)
+    return std::unexpected(whole.error());
+  return header;
 }
 
 Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t read_ahead_bytes,

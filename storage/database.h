@@ -18,6 +18,7 @@
 
 #include "protocol/base/error.h"
 #include "protocol/base/shared_bytes.h"
+#include "protocol/batch/batch_reader.h"
 #include "storage/files/twin_files.h"
 #include "storage/keys.h"
 #include "storage/segments.h"
@@ -47,6 +48,10 @@ struct DatabaseEvents {
 enum class Caching : std::uint8_t { kOff, kOn };
 
 class DeadGenerationFilter;
+
+// Returns the header of a batch that was read, if it is intact and is the one that its row names.
+Result<batch::Header> check_batch(const BatchKey& key, const std::optional<Place>& place,
+                                  const Result<SharedBytes>& bytes);
 
 class Database {
  public:

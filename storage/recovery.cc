@@ -1,10 +1,14 @@
 #include "storage/recovery.h"
 
 #include <algorithm>
+#include <ranges>
+#include <utility>
 
 #include "protocol/base/count_text.h"
+#include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
 #include "storage/files/wal_layout.h"
+#include "storage/lost_reads.h"
 #include "storage/queued_group.h"
 #include "storage/rocksdb_error.h"
 #include "storage/rows.h"
@@ -41,6 +45,14 @@ Result<Round> Recovery::run() {
   if (Status checked = check_sealed_files(); !checked) return std::unexpected(checked.error());
   restore();
   report_losses();
+  for (const auto& [log, source] : corrupt_copies_) {
+    const AppendInfo info = info_of(*batch::read_header(source.span()));
+    table_.restore_lost({.log = log,
+                         .from = info.base,
+                         .to = info.end,
+                         .epoch = info.epoch,
+                         .append_time_us = info.append_time_us});
+  }
   return seal();
 }
 
@@ -151,12 +163,16 @@ Status Recovery::scan_batch(const BatchKey& key, const std::optional<Place>& pla
   if (dropped_.contains(key.log)) return {};
 
   Scanned& log = scanned(key.log);
-  const auto header = bytes ? batch::read_header(bytes->span()) : std::unexpected(bytes.error());
-  const bool head_whole = header && header->last_offset() == key.last_offset &&
-                          (!place || head_is_whole(*place, bytes->span()));
-  const bool whole = head_whole && header->size_bytes == bytes->size() &&
-                     batch::verify_checksum(bytes->span(), *header);
-  if (!whole) {
+  auto header = check_batch(key, place, bytes);
+  if (!header && place) {
+    const auto intact = read_again(key, *place, key.last_offset < log.head.end);
+    if (!intact && intact.error().code != ErrorCode::kCorrupt) ANDYX_TRY(intact);
+    header = check_batch(key, place, intact);
+  }
+  if (!header) {
+    header = bytes ? batch::read_header(bytes->span()) : std::unexpected(bytes.error());
+    const bool head_whole = header && header->last_offset() == key.last_offset &&
+                            (!place || head_is_whole(*place, bytes->span()));
     // Where even its head is damaged, it began where what is known ends.
     const Offset base = head_whole ? header->base_offset : std::min(log.head.end, key.last_offset);
     lose(key.log, log.head, std::min(base, log.head.end), key.last_offset + 1);
@@ -180,6 +196,23 @@ Status Recovery::scan_batch(const BatchKey& key, const std::optional<Place>& pla
   if (salvaged_) cut_runs(log.runs, info.base, info.end);
   extend_runs(log.runs, key.generation, info);
   return {};
+}
+
+// Reads a batch that has failed its check a second time. For a copy, its source can step in.
+Result<SharedBytes> Recovery::read_again(const BatchKey& key, const Place& place, bool is_copy) {
+  constexpr std::size_t kMaxSourceLookups = 1'000'000;  // Each takes one seek.
+  Segments& segments = database_.segments();
+  if (std::exchange(uncached_, place.file) != place.file) segments.forget_cached(place.file);
+  auto bytes = segments.read(place);
+  if (!is_copy || check_batch(key, place, bytes) || source_lookups_ >= kMaxSourceLookups)
+    return bytes;
+  source_lookups_ += sealed_.size();
+  const auto generations = std::views::keys(sealed_);
+  auto source =
+      read_source_of_copy(database_, key, place, {generations.begin(), generations.end()});
+  if (!source) return source.error().code == ErrorCode::kCorrupt ? bytes : source;
+  corrupt_copies_.push_back({key.log, *source});
+  return source;
 }
 
 // Batches that a later generation replaces are not lost, although their space may have been freed.
@@ -303,6 +336,7 @@ Status Recovery::lose_unplaced(Generation generation, bool has_table) {
               if (!place) return;
               const auto end =
                   wal::record_end(place->record, std::uint64_t{place->at} + place->size);
+              lacks_segment_ = lacks_segment_ || !segments.has(place->file, 0);
               if (!segments.has(place->file, end)) lose(decoded->log, before, first, last + 1);
             });
         return status.has_value();

@@ -37,6 +37,11 @@ class Recovery {
   // Fills the table and seals what was recovered; the next generation is open then. The round that
   // recovery itself wrote. kCorrupt, kIo: the database cannot be read.
   Result<Round> run();
+  bool lacks_segment() const { return lacks_segment_; }
+
+  // Returns the intact sources of corrupt copies, which are lost until the caller restores them.
+  // They are at most one generation.
+  std::vector<LogAppend> take_corrupt_copies() { return std::move(corrupt_copies_); }
 
  private:
   struct Known {
@@ -54,6 +59,7 @@ class Recovery {
   Status scan_unsealed();
   Status scan_batch(const BatchKey& key, const std::optional<Place>& place,
                     const Result<SharedBytes>& bytes);
+  Result<SharedBytes> read_again(const BatchKey& key, const Place& place, bool is_copy);
   Scanned& scanned(LogId log);
   void forget_replaced_losses();
   void find_gaps();
@@ -74,6 +80,7 @@ class Recovery {
   std::optional<std::uint64_t> first_gone_round_;
   bool may_lack_appends_ = true;
   bool salvaged_ = false;
+  bool lacks_segment_ = false;
 
   Round round_;
   Generation first_unsealed_ = 0;
@@ -83,6 +90,9 @@ class Recovery {
   std::map<Generation, Sealed> unsealed_;  // as found: what was written since the last cut
   std::unordered_map<LogId, Scanned> scanned_;
   std::vector<LostStretch> lost_;
+  std::vector<LogAppend> corrupt_copies_;
+  std::size_t source_lookups_ = 0;
+  FileNumber uncached_ = 0;
   // During a salvage, the generation in which each of the last entries of lost_ was found.
   std::vector<Generation> lost_in_;
 };

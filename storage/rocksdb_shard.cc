@@ -8,6 +8,7 @@
 #include "storage/crc32c_hardware.h"
 #include "storage/index/log_lookup.h"
 #include "storage/key_store.h"
+#include "storage/lost_reads.h"
 #include "storage/replacement.h"
 #include "storage/restoration.h"
 #include "storage/shard_core.h"
@@ -27,6 +28,8 @@ class RocksdbShard final : public StorageShard {
   Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes) override;
   Result<std::vector<SharedBytes>> read_in_background(LogId log, Offset from,
                                                       std::size_t max_bytes) override;
+  Result<std::vector<SharedBytes>> read_lost(LogId log, Offset from,
+                                             std::size_t max_bytes) override;
   Result<Offset> find_time(LogId log, TimeUs time_us, TimeUs future_us) override;
   Result<std::vector<TimedStretch>> producer_times(LogId log, Offset from, Offset to) override;
   Result<Sized> find_size(LogId log, std::uint64_t max_bytes) override;
@@ -121,6 +124,18 @@ Result<std::vector<SharedBytes>> RocksdbShard::read_in_background(LogId log, Off
   if (!in_use) return std::unexpected(in_use.error());
   const HangWatch::Scope watched(core_->guard().reads());
   return LogReader(core_->database(), core_->table()).read(log, from, max_bytes);
+}
+
+Result<std::vector<SharedBytes>> RocksdbShard::read_lost(LogId log, Offset from,
+                                                         std::size_t max_bytes) {
+  const auto in_use = use_to_read();
+  ANDYX_TRY(in_use);
+  auto batches = LostReader(core_->database(), core_->table(), core_->guard().reads(),
+                            core_->reclaimer().sorted_sources().waiting().sources)
+                     .read(log, from, max_bytes);
+  if (!batches && batches.error().code == ErrorCode::kDataLoss && core_->options().accept_data_loss)
+    batches.error().code = ErrorCode::kCorrupt;
+  return batches;
 }
 
 Result<Offset> RocksdbShard::find_time(LogId log, TimeUs time_us, TimeUs future_us) {

@@ -100,9 +100,8 @@ Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> Segments::reader(FileNumber
       return fail(ErrorCode::kCorrupt, "segment " + name_of(file) + " is missing");
     if (path_of(file, found->second) == tried) {
       lock.unlock();
-      const std::string why =
-          "the segment " + tried +
-          " has disappeared; if it was moved, put it back before you restart the node";
+      const std::string why = "the segment " + tried +
+                              " has disappeared; if it was moved, put it back and restart the node";
       if (on_disappeared_) on_disappeared_(why);
       return fail(ErrorCode::kIo, why);
     }

@@ -15,6 +15,7 @@
 #include "storage/files/guarded_files.h"
 #include "storage/index/index_builder.h"
 #include "storage/recovery.h"
+#include "storage/restoration.h"
 #include "storage/steady_time.h"
 #include "storage/wal_repair.h"
 
@@ -128,7 +129,10 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
     if (repair.first_gone_round)
       recovery.records_gone(*repair.first_gone_round, repair.may_lack_appends);
     if (salvaged) recovery.salvaged();
-    return recovery.run();
+    auto recovered = recovery.run();
+    corrupt_copies_ = recovery.take_corrupt_copies();
+    if (options_.accept_data_loss && recovery.lacks_segment()) report.was_salvaged = true;
+    return recovered;
   };
   auto round = recover(false);
   if (!round && round.error().code == ErrorCode::kCorrupt) {
@@ -249,6 +253,12 @@ void ShardCore::start_threads() {
   const std::lock_guard lock(threads_mutex_);
   start_thread("andyx-watch", [](ShardCore& core) { core.guard_->run_watch(); });
   start_thread("andyx-sync", [](ShardCore& core) { core.guard_->run_sync(); });
+  start_thread("andyx-writer", [](ShardCore& core) { core.writer_->run(); });
+  start_thread("andyx-wal-sync", [](ShardCore& core) { core.writer_->run_syncs(); });
+  // This must precede the reclaimer, which frees the sources. After a failure, the batch is
+  // reported as lost.
+  for (const auto& [log, source] : std::exchange(corrupt_copies_, {}))
+    (void)Restoration(*database_, table_, *writer_).restore(log, {source});
   start_thread("andyx-reclaim", [](ShardCore& core) {
     // To free a file takes milliseconds in the kernel, which loops should not have to wait for.
     // Best effort; of this thread only, on Linux.
@@ -261,8 +271,6 @@ void ShardCore::start_threads() {
     (void)::setpriority(PRIO_PROCESS, 0, kReclaimerNice);
     core.scrubber_->run();
   });
-  start_thread("andyx-writer", [](ShardCore& core) { core.writer_->run(); });
-  start_thread("andyx-wal-sync", [](ShardCore& core) { core.writer_->run_syncs(); });
   if (const std::string why = std::exchange(failed_early_, {}); !why.empty())
     health_.fence("RocksDB stopped: " + why);
 }

@@ -68,8 +68,9 @@ class ShardCore : public std::enable_shared_from_this<ShardCore> {
   HangWatch reads_;
   std::mutex events_mutex_;  // RocksDB's callbacks come before the parts are there, and after
   bool parts_ready_ = false;
-  std::string failed_early_;       // what RocksDB said before
-  bool has_lost_records_ = false;  // of the WAL, at this start
+  std::string failed_early_;               // what RocksDB said before
+  bool has_lost_records_ = false;          // of the WAL, at this start
+  std::vector<LogAppend> corrupt_copies_;  // from the recovery until the writer runs
   std::unique_ptr<DataDirectory> directory_;
   LogTable table_;
   std::unique_ptr<Database> database_;

@@ -218,6 +218,14 @@ class StorageShard {
 
   // All lost stretches that are known, by log and offset, as far as they reach above the start.
   virtual std::vector<LostStretch> lost() const = 0;
+  // Reads a lost range again, from the disk. Returns the batches from `from` on if they are intact
+  // after all; they stay lost until restore(). kCorrupt confirms the loss, and kDataLoss means that
+  // their file is missing. Both apply up to Error::go_on_at, or to the whole range if that is 0.
+  // After any other error, nothing is known. Blocks.
+  virtual Result<std::vector<SharedBytes>> read_lost(LogId /*log*/, Offset /*from*/,
+                                                     std::size_t /*max_bytes*/) {
+    return fail(ErrorCode::kCorrupt, "this shard keeps nothing of a lost range");
+  }
   // Puts whole batches, without gaps between them, in the place of what is lost of the log; none
   // may reach beyond one lost stretch. kBadArgument where nothing is lost. Durable when it returns.
   // Blocks.

@@ -382,14 +382,16 @@ bool CoreLoop::open_partition(const std::shared_ptr<const Topic>& topic,
   }
   if (!partition) {
     const std::string& why = partition.error().message;
-    const bool is_foreign = !claimed && !claimed.error().specific_remedy.empty();
+    const ErrorCode code = partition.error().code;
+    const bool has_own_remedy = !partition.error().specific_remedy.empty() ||
+                                code == ErrorCode::kStorageFailed || code == ErrorCode::kIo;
     log::error(
         "could not open a partition, so it is unavailable on this node; other "
         "partitions are not affected",
         {{"topic", topic->name.path()},
          {"partition", record.index},
          {"error", why},
-         {"remedy", is_foreign || partition.error().code == ErrorCode::kStorageFailed
+         {"remedy", has_own_remedy
                         ? std::string(partition.error().remedy())
                         : "start the node once with --accept-data-loss; the missing messages are "
                           "then fetched from other replicas"}});

@@ -31,11 +31,24 @@ Result<std::size_t> read_at(const rocksdb::FSRandomAccessFile& file, std::uint64
   return got.size();
 }
 
-bool reads_an_end(rocksdb::FSRandomAccessFile& file, std::uint64_t file_bytes) {
-  file.InvalidateCache(0, 0).PermitUncheckedError();  // A cached page says nothing about the disk.
-  std::array<char, 1> byte{};
-  return read_at(file, 0, byte) == 1U ||
-         (file_bytes > 0 && read_at(file, file_bytes - 1, byte) == 1U);
+// Returns whether the disk delivers another part of the file than [from, to). Neither a cached page
+// nor zeros prove that, because those can come from a hole.
+bool reads_other_data(rocksdb::FSRandomAccessFile& file, std::uint64_t file_bytes,
+                      std::uint64_t from, std::uint64_t to) {
+  constexpr std::uint64_t kProbeBytes = 8, kSpreadProbes = 256;
+  constexpr int kMaxFailedProbes = 6;
+  file.InvalidateCache(0, 0).PermitUncheckedError();
+  std::vector<std::uint64_t> positions{0, file_bytes - std::min(file_bytes, kProbeBytes),
+                                       from - std::min(from, kBlockBytes), to + kBlockBytes};
+  for (std::uint64_t probe = 1; probe < kSpreadProbes; ++probe)
+    positions.push_back(file_bytes * probe / kSpreadProbes);
+  for (int failures = 0; const std::uint64_t position : positions) {
+    std::array<char, kProbeBytes> bytes{};
+    const bool is_read = read_at(file, position, bytes).has_value();
+    if (is_read && bytes != decltype(bytes){}) return true;
+    if (!is_read && ++failures == kMaxFailedProbes) break;
+  }
+  return false;
 }
 
 Status write_zeros(rocksdb::FileSystem& fs, const std::string& path,
@@ -64,8 +77,8 @@ Result<std::size_t> read_or_diagnose(rocksdb::FSRandomAccessFile& file, std::uin
   for (int attempt = 1;; ++attempt) {
     auto read = read_at(file, at, to);
     if (read) return read;
-    is_bad_sector =
-        is_bad_sector && is_media_error(read.error().message) && reads_an_end(file, file_bytes);
+    is_bad_sector = is_bad_sector && is_media_error(read.error().message) &&
+                    reads_other_data(file, file_bytes, at, at + to.size());
     if (attempt == kTries)
       return fail(is_bad_sector ? ErrorCode::kCorrupt : ErrorCode::kIo, read.error().message);
     std::this_thread::sleep_for(kPause);

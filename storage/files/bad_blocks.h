@@ -23,7 +23,7 @@ namespace andyx::files {
 bool is_media_error(std::string_view error);
 
 // Reads into `to`, repeats that after an error, and returns the number of bytes. Returns kCorrupt
-// only if the range has a media error every time, although the disk reads an end of the same file
+// only if the range has a media error every time, although the disk reads other data of the file
 // between and after the attempts. Any other failure is kIo, because it can pass.
 Result<std::size_t> read_or_diagnose(rocksdb::FSRandomAccessFile& file, std::uint64_t file_bytes,
                                      std::uint64_t at, std::span<char> to);

@@ -142,7 +142,9 @@ Result<Offset> LogLookup::find_time_in(const Run& run, std::uint64_t version, Ti
     if (header) found = std::max(header->first, run.first);
     high = std::min(probe, found);
   }
-  return found;
+  // The batches of a range that awaits its repair can be as new as the one that follows them.
+  const auto lost = found > run.first ? table_.next_lost(log_, found - 1) : std::nullopt;
+  return lost && lost->from < found ? std::max(lost->from, run.first) : found;
 }
 
 Result<std::vector<TimedStretch>> LogLookup::producer_times(Offset from, Offset to) {

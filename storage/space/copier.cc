@@ -1,6 +1,7 @@
 #include "storage/space/copier.h"
 
 #include <algorithm>
+#include <cassert>
 #include <memory>
 
 #include "protocol/base/try.h"
@@ -72,17 +73,27 @@ Status Copier::read_run(const RunRow& row, std::size_t max_bytes, Commit& commit
   const std::uint64_t before = commit.bytes;
   Run dead = row.run;
   dead.end = std::max(row.run.first, state->start_offset);
+  if (const auto lost = parts_.table.next_lost(row.log, dead.end); lost && lost->from < row.run.end)
+    return {};
+  Offset next = dead.end;
   ANDYX_TRY(reader.visit_whole(row.log, *version, row.run, dead.end, max_bytes - before,
                                [&](const BatchKey&, const SharedBytes& bytes) {
                                  watched.restart();
-                                 copied.infos.push_back(info_of(*batch::read_header(bytes.span())));
+                                 const AppendInfo info = info_of(*batch::read_header(bytes.span()));
+                                 if (info.base > next) return false;
+                                 next = info.end;
+                                 copied.infos.push_back(info);
                                  copied.batches.push_back(bytes);
                                  commit.bytes += bytes.size();
                                  return commit.bytes < max_bytes;
                                }));
-  // Lost batches are not copied, and they lose their run.
+  if (next < row.run.end && commit.bytes < max_bytes) {  // The read has found a corrupt batch.
+    commit.bytes = before;
+    return {};
+  }
   commit.edit.removed.push_back({row.log, 0, row.run});
-  if (commit.bytes >= max_bytes && copied.infos.back().end < row.run.end) {
+  if (next < row.run.end) {
+    assert(!copied.infos.empty());
     std::uint64_t passed_bytes = commit.bytes - before;
     ANDYX_TRY(parts_.database.visit_sizes(
         row.log, dead, [&](Offset, std::size_t bytes) { passed_bytes += bytes; }));

@@ -1,6 +1,8 @@
 // Copies the live batches of sealed runs to the open generation, to empty generations or to sort
 // them. Each step copies many runs and removes their rows in one group commit. One thread, which is
 // not the writer's.
+//
+// A run with a lost batch stays where it is until that is repaired, because its bytes can return.
 #pragma once
 
 #include <deque>

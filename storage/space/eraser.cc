@@ -187,6 +187,11 @@ Status Eraser::erase(Generation generation, const Sealed& sealed, std::uint64_t 
   const auto places = live_places(parts_, generation);
   ANDYX_TRY(places);
   Segments& segments = parts_.database.segments();
+  for (FileNumber checked = 0; const Place& place : *places) {
+    if (std::exchange(checked, place.file) != place.file && !segments.has(place.file, 0))
+      return fail(ErrorCode::kDataLoss,
+                  "the segment " + segments.kept_path(place.file) + " is missing");
+  }
   const auto files = segments.kept(sealed.first_file, sealed.last_file);
   // Format 2 has the batches in the table. For format 3, the scrubber needs the WAL's checksums.
   const bool is_old_format =
@@ -219,8 +224,8 @@ Status Eraser::copy(Generation generation) {
   ANDYX_TRY(left);
   if (std::ranges::none_of(*left, [this](const RunRow& row) { return is_live(parts_.table, row); }))
     return {};
-  return fail(ErrorCode::kOverloaded,
-              "generation " + std::to_string(generation) + " changed while it was being copied");
+  return fail(ErrorCode::kOverloaded, "generation " + std::to_string(generation) +
+                                          " awaits a repair, or changed while it was being copied");
 }
 
 Status Eraser::finish() {

@@ -156,8 +156,18 @@ TEST_CASE_FIXTURE(Interleaved, "corruption in an extent costs one batch, which c
   check_intact();
 }
 
-TEST_CASE_FIXTURE(Interleaved, "a start reports all offsets of a copy with a corrupt header") {
+TEST_CASE_FIXTURE(Interleaved, "a start replaces a corrupt copy with its source") {
   sort_into_open_generation();
+  SUBCASE("in the header") { kill_and_corrupt(7, 40, "x", batch::at::kBaseOffset); }
+  SUBCASE("in a message") { kill_and_corrupt(7, 40, "!", batch::kHeaderBytes + 100); }
+  check_intact();
+  reopen_as_killed();
+  check_intact();
+}
+
+TEST_CASE_FIXTURE(Interleaved, "a start reports all offsets if a copy and its source are corrupt") {
+  sort_into_open_generation();
+  flip_in("/segments", 7, 40);
   kill_and_corrupt(7, 40, "x", batch::at::kBaseOffset);
   REQUIRE(shard->lost().size() == 1);
   CHECK(shard->lost()[0].from == 40);

@@ -2,7 +2,9 @@
 #include <doctest/doctest.h>
 
 #include <filesystem>
+#include <fstream>
 
+#include "storage/files/bad_blocks.h"
 #include "tests/storage/support/interleaved.h"
 #include "tests/storage/support/read_hook.h"
 
@@ -11,8 +13,13 @@ namespace {
 
 struct Unavailable : Interleaved {
   Unavailable() {
-    options.reclaims_space = false;
     fill_small_generation();
+    options.reclaims_space = false;
+  }
+
+  void restore_from_own_disk() const {
+    for (const LostStretch& lost : shard->lost())
+      REQUIRE(shard->restore(lost.log, shard->read_lost(lost.log, lost.from, SIZE_MAX).value()));
   }
 
   // An empty folder takes its place, as after an unmount.
@@ -52,6 +59,100 @@ TEST_CASE_FIXTURE(Unavailable, "a start does not overwrite a WAL of which it can
   CHECK(opened.error().code == ErrorCode::kIo);
   open();
   check_intact();
+}
+
+TEST_CASE_FIXTURE(Unavailable, "a start succeeds although a kill has left an empty table") {
+  copy_as_killed(options.directory, options.directory + "-killed");
+  options.directory += "-killed";
+  std::ofstream(options.directory + "/db/000999.sst").close();
+  SUBCASE("without its mirror") {}
+  SUBCASE("with its mirror") { std::ofstream(options.directory + "/copy/db/000999.sst").close(); }
+  open();
+  check_intact();
+}
+
+TEST_CASE_FIXTURE(Unavailable, "sorting and erasure keep the rows of a segment that is missing") {
+  const std::string segments = options.directory + "/segments";
+  REQUIRE(append(*shard, kMarkerLog, 0, {}) == ErrorCode::kOk);
+  REQUIRE(shard->drop_log(kMarkerLog));
+  shard.reset();
+  std::filesystem::rename(segments, segments + "-away");
+  options.reclaims_space = true;
+  open();
+  wait_until_sorted(*shard);
+  CHECK(erase_now(*shard).error.contains("is missing"));
+  const Error missing = shard->read_lost(1, 0, SIZE_MAX).error();
+  CHECK(missing.code == ErrorCode::kDataLoss);
+  CHECK(missing.go_on_at == end);
+
+  shard.reset();
+  std::filesystem::copy(segments + "-away", segments);
+  open();
+  restore_from_own_disk();
+  check_intact();
+}
+
+TEST_CASE_FIXTURE(Unavailable, "a batch that the sorter found corrupt returns with its bytes") {
+  shard.reset();
+  for (const Offset base : {40, 42, 44}) flip_in("/segments", 7, base);
+  options.reclaims_space = true;
+  open();
+  wait_until_sorted(*shard);
+  CHECK(shard->status().sorted_bytes == stored_bytes() - (stored_bytes() / kWideLogs));
+  REQUIRE(shard->lost().size() == 1);
+
+  flip_in("/segments", 7, 42);
+  const Error corrupt = shard->read_lost(7, 40, SIZE_MAX).error();
+  CHECK(corrupt.code == ErrorCode::kCorrupt);
+  CHECK(corrupt.go_on_at == 42);
+  CHECK(shard->read_lost(7, 42, SIZE_MAX).value().size() == 1);
+  CHECK(shard->read_lost(7, 46, SIZE_MAX).error().code == ErrorCode::kBadArgument);
+  for (const Offset base : {40, 44}) flip_in("/segments", 7, base);
+  restore_from_own_disk();
+  check_intact();
+}
+
+TEST_CASE_FIXTURE(Unavailable, "a lookup by time does not skip batches that can return") {
+  for (Offset base = 0; base < 9; ++base) {
+    const BatchShape shape{.payload_bytes = 100,
+                           .append_time_us = 1'000 + static_cast<TimeUs>(base)};
+    REQUIRE(append(*shard, kMarkerLog, base, shape) == ErrorCode::kOk);
+  }
+  shard.reset();
+  std::filesystem::remove_all(options.directory + "/segments");
+  open();
+  CHECK(shard->find_time(kMarkerLog, 1'001) == Offset{0});
+  CHECK(shard->find_time(kMarkerLog, 1'009) == Offset{9});
+}
+
+TEST_CASE("a hole does not prove that a disk works") {
+  const TempDir folder;
+  std::ofstream(folder.file("sparse"))
+      << std::string(9'000, '\0') << 'x' << std::string(9'000, '\0');
+  ReadHook disk;
+  disk.bad_position = 9'000;
+  std::unique_ptr<rocksdb::FSRandomAccessFile> file;
+  REQUIRE(disk.NewRandomAccessFile(folder.file("sparse"), {}, &file, nullptr).ok());
+  std::string byte = " ";
+  CHECK(files::read_or_diagnose(*file, 18'001, 9'000, byte).error().code == ErrorCode::kIo);
+}
+
+TEST_CASE_FIXTURE(Unavailable, "a corrupt copy is read from its source until that is freed") {
+  options.reclaims_space = true;
+  sort_after_restart();
+  flip_in("/db", 7, 40);
+  REQUIRE(shard->read(7, 40, 1).error().code == ErrorCode::kCorrupt);
+  restore_from_own_disk();
+  check_intact();
+}
+
+TEST_CASE_FIXTURE(Unavailable, "a batch that was compacted away does not replace a corrupt one") {
+  open();
+  const BatchShape shape{.count = kPerBatch, .payload_bytes = kWidePayload};
+  REQUIRE(shard->replace({7, {make_batch(8, 40, shape)}}, false));  // Only its messages differ.
+  kill_and_corrupt(8, 40, "!", batch::kHeaderBytes + 100);
+  CHECK(shard->read(7, 40, 1).error().code == ErrorCode::kCorrupt);
+  CHECK(shard->read_lost(7, 40, 1).error().code == ErrorCode::kCorrupt);
 }
 
 }  // namespace

@@ -1,6 +1,8 @@
 // No failed file operation may cost a shard a batch, or keep it from freeing and erasing data.
 #include <doctest/doctest.h>
 
+#include <random>
+
 #include "protocol/base/try.h"
 #include "tests/storage/support/key_rows.h"
 #include "tests/storage/support/open.h"
@@ -21,7 +23,9 @@ constexpr Offset kTruncatedAt = 5;
 class ShardScenario {
  public:
   ShardScenario(std::string directory, std::uint64_t seed)
-      : directory_(std::move(directory)), steps_until_kill_(static_cast<int>(seed % 20)) {}
+      : directory_(std::move(directory)),
+        random_(seed),
+        steps_until_kill_(static_cast<int>(seed % 20)) {}
 
   void run() {
     set_phase("create");
@@ -45,12 +49,17 @@ class ShardScenario {
   }
 
  private:
-  // Restarts the shard if it has stopped. In many runs, a kill follows the fault at a later step.
+  // Restarts the shard if it has stopped. In many runs, a kill follows the fault at a later step,
+  // and in half of those a damaged byte.
   void step(const std::string& name, const std::function<Status()>& work) {
-    if (has_fault_begun() && steps_until_kill_-- == 0 && shard_) kill();
+    if (has_fault_begun() && steps_until_kill_-- == 0 && shard_) {
+      kill();
+      if (random_() % 2 == 0) damage_one_byte();
+    }
     run_step(name, [&]() -> Status {
       if (shard_ && !check_serving()) shard_.reset();
       if (!shard_) ANDYX_TRY(open());
+      if (damaged_) ANDYX_TRY(repair_damage());
       Status done = work();
       expect(shard_->lost().empty(), "intact batches were reported as lost");
       return done;
@@ -64,7 +73,7 @@ class ShardScenario {
                                       .min_free_bytes = 1'000'000},
                                      nullptr, &report);
     ANDYX_TRY(opened);
-    expect(report.data_loss.empty(), "the start reported a loss: " + report.data_loss);
+    expect(report.data_loss.empty() || damaged_, "the start reported a loss: " + report.data_loss);
     expect(report.ends_proved || ends_.empty(), "the start doubted the ends of the logs");
     set_phase("run");
     shard_ = std::move(*opened);
@@ -82,6 +91,35 @@ class ShardScenario {
     directory_ = continue_in_copy(directory_);
     shard_.reset();
     set_phase("recover");
+  }
+
+  // Hits one of the places of a batch, which can be a sorted copy, its source, or the only one.
+  void damage_one_byte() {
+    if (!ends_.contains(kLastKeptLog)) return;
+    const Unwatched unwatched;
+    const Offset offset = random_() % ends_.at(kLastKeptLog);
+    const std::string text = payload_at(kLastKeptLog, offset, 0);
+    std::vector<std::string> paths = files_in(directory_, ".log");
+    std::ranges::shuffle(paths, random_);
+    for (const std::string& path : paths) {
+      const std::size_t at = read_file(path).find(text);
+      if (at == std::string::npos) continue;
+      flip_bit(path, at + (random_() % text.size()), random_() % 8);
+      damaged_ = offset;
+      return;
+    }
+  }
+
+  // Supplies that batch as another replica would, if it is lost. Nothing else may be.
+  Status repair_damage() {
+    const auto read = shard_->read(kLastKeptLog, *damaged_, 1);
+    if (!read && read.error().code != ErrorCode::kCorrupt) ANDYX_TRY(read);
+    if (!read) {
+      ANDYX_TRY(shard_->restore(
+          kLastKeptLog, {make_batch(kLastKeptLog, *damaged_, {.payload_bytes = kSmallBytes})}));
+    }
+    damaged_.reset();
+    return {};
   }
 
   Status check_serving() const {
@@ -199,8 +237,10 @@ class ShardScenario {
   }
 
   std::string directory_;
+  std::mt19937_64 random_;
   int steps_until_kill_;
-  std::map<LogId, Offset> ends_;  // as acknowledged
+  std::optional<Offset> damaged_;  // of kLastKeptLog, until it is repaired
+  std::map<LogId, Offset> ends_;   // as acknowledged
   std::unique_ptr<StorageShard> shard_;
 };
 

@@ -285,6 +285,11 @@ Result<std::vector<SharedBytes>> IsolatedShard::read_in_background(LogId log, Of
   return read_log(&StorageShard::read_in_background, log, from, max_bytes);
 }
 
+Result<std::vector<SharedBytes>> IsolatedShard::read_lost(LogId log, Offset from,
+                                                          std::size_t max_bytes) {
+  return read_log(&StorageShard::read_lost, log, from, max_bytes);
+}
+
 Result<storage::KeyIndexHead> IsolatedShard::write_key_index(LogId log,
                                                              storage::KeyIndexWrite write) {
   return run(change_terms(),

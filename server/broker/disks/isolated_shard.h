@@ -43,6 +43,8 @@ class IsolatedShard final : public storage::StorageShard {
   Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes) override;
   Result<std::vector<SharedBytes>> read_in_background(LogId log, Offset from,
                                                       std::size_t max_bytes) override;
+  Result<std::vector<SharedBytes>> read_lost(LogId log, Offset from,
+                                             std::size_t max_bytes) override;
   Result<Offset> find_time(LogId log, TimeUs time_us, TimeUs future_us) override;
   Result<std::vector<storage::TimedStretch>> producer_times(LogId log, Offset from,
                                                             Offset to) override;

@@ -60,6 +60,10 @@ class RoutingShard final : public storage::StorageShard {
                                                       std::size_t max_bytes) override {
     return on_disk_of(log, Intent::kRead, &StorageShard::read_in_background, log, from, max_bytes);
   }
+  Result<std::vector<SharedBytes>> read_lost(LogId log, Offset from,
+                                             std::size_t max_bytes) override {
+    return on_disk_of(log, Intent::kRead, &StorageShard::read_lost, log, from, max_bytes);
+  }
   Result<Offset> find_time(LogId log, TimeUs time_us, TimeUs future_us) override {
     return on_disk_of(log, Intent::kRead, &StorageShard::find_time, log, time_us, future_us);
   }

@@ -1,6 +1,7 @@
 #include "server/broker/replication/healing.h"
 
 #include <algorithm>
+#include <cassert>
 #include <string>
 
 #include "frame_generated.h"
@@ -252,10 +253,60 @@ void Healing::tend(Wound& wound) {
     if (next == 0 || member.node == record.main) next = member.node;
   }
   if (next != 0) return ask(wound, next);
-  if (nobody_has_it && copy->replicated_log(is_internal(log)).leads() && !ask_store(wound, *copy))
-    return fill(wound, *copy);
+  if (now_ms >= wound.read_again_ms) return read_again(wound);
+  if (nobody_has_it && copy->replicated_log(is_internal(log)).leads() && !ask_store(wound, *copy)) {
+    if (wound.corrupt_to > wound.stretch.from) return fill(wound, *copy);
+    wound.again_ms = now_ms + kRefusedMs;
+    if (wound.missing_file && !std::exchange(wound.was_reported, true)) {
+      log::error("stored data is unavailable, and no other replica has it",
+                 {{"partition", copy->describe()},
+                  {"log", is_internal(log) ? "internal" : "messages"},
+                  {"offsets", range_text(wound.stretch.from, wound.stretch.to)},
+                  {"cause", wound.missing_file->message},
+                  {"remedy", wound.missing_file->specific_remedy}});
+    }
+  }
   wound.asked.clear();
   wound.without.clear();
+}
+
+void Healing::read_again(Wound& wound) {
+  assert(!wound.under_way);
+  wound.under_way = true;
+  ++under_way_;
+  loop_.off_loop([this, stretch = wound.stretch] {
+    auto read = loop_.node().shard->read_lost(stretch.log, stretch.from, kReadBytes);
+    loop_.net_loop().post([this, stretch, read = std::move(read)]() mutable {
+      was_read_again(stretch, std::move(read));
+    });
+  });
+}
+
+void Healing::was_read_again(const storage::LostStretch& stretch,
+                             Result<std::vector<SharedBytes>> read) {
+  Wound* const wound = find(stretch);
+  if (read && wound != nullptr) {
+    // Their rows vouch for these batches, so their epochs need no check.
+    if (auto batches = fitting(std::move(*read), stretch, {}); !batches.empty())
+      return restore(stretch, {std::move(batches), kMemory});
+    read = fail(ErrorCode::kIo, "an intact batch cannot be split at the start of the log");
+  }
+  assert(under_way_ > 0);
+  --under_way_;
+  if (wound == nullptr) return;
+  wound->under_way = false;
+  const Error& error = read.error();
+  const bool is_missing = error.code == ErrorCode::kDataLoss;
+  wound->again_ms = wound->corrupt_to = 0;
+  // Only a start looks for missing files.
+  wound->read_again_ms = is_missing ? UINT64_MAX : loop_.net_loop().now_ms() + kRefusedMs;
+  if (error.code == ErrorCode::kCorrupt)
+    wound->corrupt_to = error.go_on_at == 0 ? stretch.to : std::min(error.go_on_at, stretch.to);
+  else if (is_missing)
+    wound->missing_file = error;
+  else if (error.code == ErrorCode::kIo)
+    log::warn("could not read corrupt data again; this will be retried",
+              {{"error", error.message}});
 }
 
 // What was written lately is in memory still.
@@ -376,7 +427,10 @@ void Healing::restore_compacted(Partition& copy, const storage::LostStretch& str
 }
 
 void Healing::fill(Wound& wound, Partition& copy) {
-  const storage::LostStretch stretch = wound.stretch;
+  const storage::LostStretch whole = wound.stretch;
+  assert(wound.corrupt_to > whole.from && wound.corrupt_to <= whole.to);
+  storage::LostStretch stretch = whole;
+  stretch.to = wound.corrupt_to;
   const bool internal = is_internal(stretch.log);
   log::error(internal ? "subscription acknowledgements are lost because they are corrupt on "
                         "disk; the affected messages will be redelivered"
@@ -387,7 +441,7 @@ void Healing::fill(Wound& wound, Partition& copy) {
               {"offsets", range_text(stretch.from, stretch.to)}});
   wound.under_way = true;
   ++under_way_;
-  restore(stretch, {lost_batches(stretch, copy.replicated_log(internal).copy().epochs), kMemory});
+  restore(whole, {lost_batches(stretch, copy.replicated_log(internal).copy().epochs), kMemory});
 }
 
 // Lost messages are counted before the log says so: what is counted twice is known.

@@ -1,7 +1,8 @@
 // How what the disk has lost of this loop's logs comes back: batch by batch from the node's own
 // memory, or from any other copy that has it, at the pace of catching up where nobody waits. What
 // no copy has any more, though all of them are there, its main fills with batches that say so
-// (protocol/batch/lost_batch.h); the other copies take those like any others.
+// (protocol/batch/lost_batch.h); the other copies take those like any others. Before that, the disk
+// must confirm the corruption. Only --accept-data-loss gives up the batches of a missing file.
 //
 // Thread: its loop. Owned by CoreLoop. Bounded by what storage says is lost
 // (limits::kMaxLostStretches), and kAtOnce of it under way.
@@ -9,6 +10,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -72,6 +74,10 @@ class Healing {
     bool under_way = false;
     std::uint64_t store_deadline_ms = 0;
     std::uint64_t again_ms = 0;
+    std::uint64_t read_again_ms = 0;
+    Offset corrupt_to = 0;  // as far as the last read has confirmed the loss
+    std::optional<Error> missing_file{};
+    bool was_reported = false;
   };
   struct Waiting {
     storage::LogId log = 0;
@@ -88,6 +94,8 @@ class Healing {
   bool is_lost(storage::LogId log, Offset offset) const;
   void wake();
   std::vector<SharedBytes> remembered(Partition& copy, const storage::LostStretch& stretch) const;
+  void read_again(Wound& wound);
+  void was_read_again(const storage::LostStretch& stretch, Result<std::vector<SharedBytes>> read);
   void ask(Wound& wound, NodeId node);
   // Returns false if the object store does not have the range.
   bool ask_store(Wound& wound, Partition& copy);

@@ -49,6 +49,24 @@ CursorChange with_first_delayed(CursorChange change, const DueIndex& index) {
   return change;
 }
 
+// The only replica loads its cursors once, and their next snapshot makes a gap permanent. This
+// therefore restores what is readable again, and fails unless the rest is certainly corrupt.
+Status restore_readable_cursors(storage::StorageShard& shard, storage::LogId log) {
+  for (const storage::LostStretch& lost : shard.lost()) {
+    for (Offset from = lost.from; lost.log == log && from < lost.to;) {
+      auto batches = shard.read_lost(log, from, limits::kMiB);
+      if (!batches && batches.error().code == ErrorCode::kCorrupt) {
+        from = batches.error().go_on_at == 0 ? lost.to : batches.error().go_on_at;
+        continue;
+      }
+      ANDYX_TRY(batches);
+      from = batch::read_header(batches->back().span())->end_offset();
+      ANDYX_TRY(shard.restore(log, std::move(*batches)));
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 CursorLog::CursorLog(CoreLoop& loop, Partition& partition, PartitionId id)
@@ -66,6 +84,10 @@ Status CursorLog::recover(bool load) {
   if (const auto state = shard.log_state(internal_log(id_))) bytes_since_snapshot_ = state->bytes;
   if (auto status = log_.recover(); !status || !load) return status;
   auto content = read(shard, id_);
+  if (content && content->heals_at) {
+    ANDYX_TRY(restore_readable_cursors(shard, internal_log(id_)));
+    content = read(shard, id_);
+  }
   if (!content) return std::unexpected(content.error());
   content_ = std::move(*content);
   return {};

@@ -30,6 +30,10 @@ class ForwardingShard : public storage::StorageShard {
     return disk().producer_times(log, from, to);
   }
   std::vector<storage::LostStretch> lost() const override { return disk().lost(); }
+  Result<std::vector<SharedBytes>> read_lost(storage::LogId log, Offset from,
+                                             std::size_t max_bytes) override {
+    return disk().read_lost(log, from, max_bytes);
+  }
   Status restore(storage::LogId log, std::vector<SharedBytes> batches) override {
     return disk().restore(log, std::move(batches));
   }

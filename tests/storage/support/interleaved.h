@@ -98,6 +98,18 @@ struct Interleaved {
     overwrite(wal, found + at, with);
     open();
   }
+  // Flips one bit of the batch in the files of a folder. A second call undoes that.
+  void flip_in(const std::string& folder, LogId log, Offset base) const {
+    const std::string text = payload_at(log, base, 0);
+    int flipped = 0;
+    for (const std::string& file : files_in(options.directory + folder, ".log")) {
+      const std::size_t at = read_file(file).find(text);
+      if (at == std::string::npos) continue;
+      flip_bit(file, at + text.size(), 3);
+      ++flipped;
+    }
+    REQUIRE(flipped > 0);
+  }
   std::uint64_t stored_bytes() const {
     return kWideLogs * (end / kPerBatch) * batch_at(1, 0).size();
   }
