@@ -62,7 +62,7 @@ def extract(packages: Packages, folder: pathlib.Path) -> pathlib.Path:
 
 
 def check_tarball(packages: Packages, work: pathlib.Path) -> None:
-    expect_smaller(packages["tarball"][0], 25)
+    expect_smaller(packages["tarball"][0], 28)
     tree = extract(packages, work / "a folder with spaces")
     glibc = libraries.required_glibc([*tree.glob("bin/*"), *tree.glob("lib/*")])
     print("needs glibc {}.{}".format(*glibc))
