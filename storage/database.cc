@@ -149,6 +149,7 @@ Result<std::unique_ptr<Database>> Database::open(std::shared_ptr<rocksdb::FileSy
     again = !repaired.empty();
   }
   if (!status.ok()) return rocksdb_error(status, "open " + options.path);
+  database->segments_->release_recovered();
   return database;
 }
 

@@ -177,6 +177,17 @@ rocksdb::IOStatus Segments::DeleteFile(const std::string& path, const rocksdb::I
   return status;
 }
 
+void Segments::release_recovered() {
+  const std::scoped_lock lock(mutex_);
+  for (const auto& [number, file] : files_) {
+    if (!file.kept && file.bytes > 0) unmoved_.insert(number);
+  }
+  // RocksDB may already have written to its new file.
+  const auto current = std::find_if(files_.rbegin(), files_.rend(),
+                                    [](const auto& each) { return !each.second.kept; });
+  if (current != files_.rend()) unmoved_.erase(current->first);
+}
+
 Status Segments::retry_moves() {
   std::unique_lock lock(mutex_);
   const std::set<FileNumber> files = unmoved_;

@@ -93,6 +93,9 @@ class Segments final : public rocksdb::FileSystemWrapper {
   // Moves the WAL files again whose move has failed, because RocksDB would wait for hours with
   // that.
   Status retry_moves();
+  // Leaves the WAL files of earlier processes to retry_moves(). RocksDB needs none of them once it
+  // is open, but if it had nothing to flush, it overlooks them for hours.
+  void release_recovered();
   std::string kept_path(FileNumber file) const;
   // Returns the lengths of those in [first, last] that RocksDB is done with.
   std::map<FileNumber, std::uint64_t> kept(FileNumber first = 0,

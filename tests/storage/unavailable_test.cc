@@ -3,6 +3,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <thread>
 
 #include "storage/files/bad_blocks.h"
 #include "tests/storage/support/interleaved.h"
@@ -123,6 +124,25 @@ TEST_CASE_FIXTURE(Unavailable, "a lookup by time does not skip batches that can 
   open();
   CHECK(shard->find_time(kMarkerLog, 1'001) == Offset{0});
   CHECK(shard->find_time(kMarkerLog, 1'009) == Offset{9});
+}
+
+TEST_CASE_FIXTURE(Interleaved, "a stop during a flush does not prevent the freeing of space") {
+  const auto faults = use_faults();
+  options.generation_bytes = 100'000;
+  open();
+  REQUIRE(write(*shard, {.puts = {{.key = "flushed", .value = "slowly"}}}) == ErrorCode::kOk);
+  faults->hang_syncs(FileKind::kTable);
+  REQUIRE(append(*shard, 1, 0, {.payload_bytes = 110'000}) == ErrorCode::kOk);
+  REQUIRE(append(*shard, kMarkerLog, 0, {.payload_bytes = 1'000}) == ErrorCode::kOk);
+  faults->wait_until_hanging();
+  const auto newest_wal = [&] { return files_in(options.directory + "/db", ".log").back(); };
+  const std::string before = newest_wal();
+  std::jthread stop([&] { shard.reset(); });
+  CHECK(andyx::test::wait_until([&] { return newest_wal() != before; }));
+  faults->release();
+  stop.join();
+  open();
+  wait_for_reclaimer();
 }
 
 TEST_CASE("a hole does not prove that a disk works") {
