@@ -48,8 +48,8 @@ class GuardedFile final : public Wrapper {
   rocksdb::IOStatus Read(std::uint64_t at, std::size_t bytes, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
-    // RocksDB reads the footer of an empty table, and reports that read of no bytes as an I/O
-    // error.
+    // A start reads no bytes if it compares an empty table with its mirror. RocksDB reports such a
+    // read as an I/O error.
     if (bytes == 0) {
       *result = {scratch, 0};
       return rocksdb::IOStatus::OK();

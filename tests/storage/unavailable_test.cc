@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "storage/files/bad_blocks.h"
+#include "storage/files/table_sum.h"
 #include "tests/storage/support/interleaved.h"
 #include "tests/storage/support/read_hook.h"
 
@@ -66,8 +67,10 @@ TEST_CASE_FIXTURE(Unavailable, "a start succeeds although a kill has left an emp
   copy_as_killed(options.directory, options.directory + "-killed");
   options.directory += "-killed";
   std::ofstream(options.directory + "/db/000999.sst").close();
-  SUBCASE("without its mirror") {}
-  SUBCASE("with its mirror") { std::ofstream(options.directory + "/copy/db/000999.sst").close(); }
+  const std::string mirror = options.directory + "/copy/db/000999.sst";
+  std::ofstream(mirror).close();
+  REQUIRE(
+      files::write_sum(*rocksdb::FileSystem::Default(), mirror, files::TableSummer().sum()).ok());
   open();
   check_intact();
 }
