@@ -51,7 +51,7 @@ std::unique_ptr<KeptDisk> create_disk(DiskKind kind) {
   return std::make_unique<KeptDisk>(disks.back()->open_shard({}, nullptr).value());
 }
 
-// Returns nothing if the log was truncated, at either end, while it was read.
+// Returns nothing if the log was truncated, at either end, or sorted while it was read.
 std::optional<std::vector<std::string>> payloads_of(storage::StorageShard& shard,
                                                     storage::LogId log) {
   std::vector<std::string> payloads;
@@ -60,6 +60,7 @@ std::optional<std::vector<std::string>> payloads_of(storage::StorageShard& shard
     const auto batches = shard.read(log, from, 1 << 20);
     if (batches ? batches->empty() : batches.error().code == ErrorCode::kOffsetOutOfRange)
       return std::nullopt;
+    if (!batches && batches.error().code == ErrorCode::kOverloaded) return std::nullopt;
     if (!batches) FAIL("offset ", from, ": ", batches.error().message);
     for (const SharedBytes& bytes : *batches) {
       auto reader = batch::BatchReader::open(bytes.span());
