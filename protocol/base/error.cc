@@ -376,8 +376,15 @@ std::unexpected<Error> fail(ErrorCode code, std::string message) {
 }
 
 std::unexpected<Error> fail(ErrorCode code, std::string message, std::string remedy) {
-  return std::unexpected(
-      Error{.code = code, .message = std::move(message), .specific_remedy = std::move(remedy)});
+  return fail(code, std::move(message), std::move(remedy), ErrorCause::kUnspecified);
+}
+
+std::unexpected<Error> fail(ErrorCode code, std::string message, std::string remedy,
+                            ErrorCause cause) {
+  return std::unexpected(Error{.code = code,
+                               .message = std::move(message),
+                               .specific_remedy = std::move(remedy),
+                               .cause = cause});
 }
 
 const ErrorInfo& error_info(ErrorCode code) {

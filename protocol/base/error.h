@@ -122,6 +122,20 @@ struct ErrorInfo {
 // Never fails: an unknown number gives the entry of kInternal.
 const ErrorInfo& error_info(ErrorCode code);
 
+// Distinguishes errors that share a code, so that no decision depends on the wording of a message.
+// The list is append-only, because the numbers are on the wire.
+enum class ErrorCause : std::uint8_t {
+  kUnspecified = 0,
+  kUnknownOutcome = 1,         // A call between nodes that must not be repeated may have run.
+  kNodeRemoved = 2,            // The node was removed from the cluster.
+  kAnonymousForbidden = 3,     // No anonymous client may do this, even if no user exists yet.
+  kAnyPermissionSuffices = 4,  // The request needs any one permission on its resource.
+  kPartitionerIsIndexed = 5,   // The partitioner cannot change while the topic has a key index.
+  kClusterReplaced = 6,        // A request timed out because another cluster has the address.
+  kExternalSystem = 7,         // The source of a mirror or an import rejected the credentials.
+  kObjectWithheld = 8,         // An object store is throttling, or has archived the object.
+};
+
 struct Error {
   ErrorCode code = ErrorCode::kInternal;
   std::string message;   // what happened, where, with the values
@@ -132,6 +146,7 @@ struct Error {
   // kUnreachable, from connecting: the host is up, but nothing listens. kObjectStoreUnavailable: a
   // retry cannot help. Unlike `in_vain`, it does not reach clients.
   bool refused = false;
+  ErrorCause cause = ErrorCause::kUnspecified;
 
   std::string_view name() const { return error_info(code).name; }
   // Returns what to do. The text stays valid until the process ends. A process keeps about 15,000
@@ -155,5 +170,7 @@ using Status = std::expected<void, Error>;
 
 // Returns an error whose remedy fits its cause better than the remedy of its code does.
 [[gnu::cold]] std::unexpected<Error> fail(ErrorCode code, std::string message, std::string remedy);
+[[gnu::cold]] std::unexpected<Error> fail(ErrorCode code, std::string message, std::string remedy,
+                                          ErrorCause cause);
 
 }  // namespace andyx

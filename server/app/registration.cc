@@ -8,7 +8,6 @@
 #include "server/app/metadata_start.h"
 #include "server/app/removal_mark.h"
 #include "server/base/log.h"
-#include "server/core/metadata/removed_nodes.h"
 
 namespace andyx::server {
 namespace {
@@ -94,8 +93,7 @@ Status Registration::register_node() {
 }
 
 Status Registration::give_up(Error rejection) {
-  if (rejection.message.contains(removed_node_error(node_.config.node_id).message))
-    mark_removed(*node_.shard);
+  if (rejection.cause == ErrorCause::kNodeRemoved) mark_removed(*node_.shard);
   return std::unexpected(std::move(rejection));
 }
 

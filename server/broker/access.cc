@@ -293,10 +293,12 @@ Status allowed(Session& session, Permission permission, const Place& place) {
             std::string(verb_of(right)) + name_of(place),
         "Ask an administrator to delete that ACL with andyx-cli acl delete, in the console or with kafka-acls.");
   }
-  return fail(ErrorCode::kUnauthorized,
-              session.identity()->spec.name + " does not have permission to " +
-                  std::string(verb_of(right)) + name_of(place),
-              missing_permission_remedy(right, place));
+  return fail(
+      ErrorCode::kUnauthorized,
+      session.identity()->spec.name + " does not have permission to " +
+          std::string(verb_of(right)) + name_of(place),
+      missing_permission_remedy(right, place),
+      right == Right::kDescribe ? ErrorCause::kAnyPermissionSuffices : ErrorCause::kUnspecified);
 }
 
 // Each once for a session.
@@ -403,7 +405,8 @@ Access::Rules Access::rules_at(const Image& image, const Place& place) const {
 Status Access::check(Session& session, Permission permission, const Place& place,
                      Status by_name) const {
   if (config_.required && session.identity() == nullptr) {
-    return fail(ErrorCode::kUnauthorized, "this node requires authentication", kAuthenticateRemedy);
+    return fail(ErrorCode::kUnauthorized, "this node requires authentication", kAuthenticateRemedy,
+                ErrorCause::kAnonymousForbidden);
   }
   if (permission.right == Right::kOwn || place.kind == Place::Kind::kUnknown) return {};
   const Rules rules = rules_at(session.image(), place);
@@ -444,8 +447,9 @@ Status Access::check_users(Session& session, const Grants& grants, Status otherw
   Status outcome = check(session, Right::kAdminister, Place{});
   if (of_cluster_ == Authorization::kOff || !outcome) return outcome;
   if (session.identity() == nullptr) {
-    outcome = fail(ErrorCode::kUnauthorized,
-                   "authentication is required to manage users and tokens", kAuthenticateRemedy);
+    outcome =
+        fail(ErrorCode::kUnauthorized, "authentication is required to manage users and tokens",
+             kAuthenticateRemedy, ErrorCause::kAnonymousForbidden);
   } else {
     const Grants& own = session.identity()->spec.grants;
     outcome = std::move(otherwise);

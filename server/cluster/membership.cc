@@ -88,7 +88,8 @@ class Join {
   Error refused_by(const net::Address& address) const {
     return {.code = last_.code,
             .message = "cannot join the cluster through " + address.text() + ": " + last_.message,
-            .specific_remedy = last_.specific_remedy};
+            .specific_remedy = last_.specific_remedy,
+            .cause = last_.cause};
   }
 
   // One at a time, so that this node is registered once.

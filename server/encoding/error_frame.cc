@@ -24,10 +24,10 @@ flatbuffers::Offset<protocol::ErrorReply> make_error(
   flatbuffers::Offset<flatbuffers::Vector<const protocol::DuplicateRecord*>> list;
   if (duplicates != nullptr) list = builder.CreateVectorOfStructs(*duplicates);
   const Storedness stored = may_be_stored ? Storedness::kMaybeStored : info.stored;
-  return protocol::CreateErrorReply(builder, static_cast<std::uint16_t>(info.code), name, message,
-                                    remedy, static_cast<protocol::Storedness>(stored),
-                                    error.retriable() && may_retry, 0, list, error.node,
-                                    error.go_on_at, limit_bytes, condition);
+  return protocol::CreateErrorReply(
+      builder, static_cast<std::uint16_t>(info.code), name, message, remedy,
+      static_cast<protocol::Storedness>(stored), error.retriable() && may_retry, 0, list,
+      error.node, error.go_on_at, limit_bytes, condition, static_cast<std::uint8_t>(error.cause));
 }
 
 }  // namespace andyx::server

@@ -85,7 +85,7 @@ Result<S3Response> S3Client::send(S3Request request,
     }
     traffic_.add(operation, {.requests = 1, .errors = 1});
 
-    const auto [cause, remedy, retry] =
+    const auto [cause, remedy, retry, error_cause] =
         response ? diagnose(*response, response->xml,
                             {location_.region,
                              credentials->source,
@@ -99,9 +99,12 @@ Result<S3Response> S3Client::send(S3Request request,
     }
     const bool can_pass = retry == Retry::kAfterBackoff || retry == Retry::kAfterLongBackoff;
     if (!can_pass || ++failures >= location_.max_attempts.value_or(kDefaultAttempts) ||
-        (!location_.max_attempts && net::steady_now() > retry_until))
-      return (can_pass ? unavailable : refusal)(
+        (!location_.max_attempts && net::steady_now() > retry_until)) {
+      auto failure = (can_pass ? unavailable : refusal)(
           fmt::format("{} {}{} failed: {}", request.method, url.origin(), url.path, cause), remedy);
+      failure.error().cause = error_cause;
+      return failure;
+    }
     back_off(failures, retry, http_);
   }
 }

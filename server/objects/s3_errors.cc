@@ -115,10 +115,10 @@ Diagnosis diagnose(const net::HttpResponse& response, const Xml& body,
   const std::string& region = request.region;
   const long status = response.status;
   const auto because = [&](const std::string& cause, std::string remedy,
-                           Retry retry = Retry::kNever) {
+                           Retry retry = Retry::kNever, ErrorCause error_cause = {}) {
     return Diagnosis{
         fmt::format("{} ({})", cause, describe_response(response, error, request.secrets)),
-        std::move(remedy), retry};
+        std::move(remedy), retry, error_cause};
   };
   const auto rejected = [&](const char* what, Retry retry = Retry::kAfterDenial) {
     return because(
@@ -127,9 +127,9 @@ Diagnosis diagnose(const net::HttpResponse& response, const Xml& body,
         retry);
   };
   if (status == 429 || is_throttling(code))
-    return because(kThrottlingCause,
+    return because("the store is throttling requests",
                    "If this continues, check the request limits of the store and of its KMS key.",
-                   Retry::kAfterLongBackoff);
+                   Retry::kAfterLongBackoff, ErrorCause::kObjectWithheld);
   if (code == "NoSuchBucket" || code == "InvalidBucketName")
     return because(
         "the bucket does not exist",
@@ -154,8 +154,9 @@ Diagnosis diagnose(const net::HttpResponse& response, const Xml& body,
         "the bucket has another region or endpoint",
         "Check --object-store-region, --object-store-endpoint and --object-store-addressing.");
   if (code == "InvalidObjectState")
-    return because(kArchivedCause,
-                   "Restore it, and remove the bucket's lifecycle rule that archives objects.");
+    return because("the object is archived",
+                   "Restore it, and remove the bucket's lifecycle rule that archives objects.",
+                   Retry::kNever, ErrorCause::kObjectWithheld);
   if (status == 401 || status == 403)
     return because("access is denied to the credentials from " + request.credential_source,
                    denial_remedy(message), Retry::kAfterDenial);

@@ -18,6 +18,7 @@ enum class Retry {
 struct Diagnosis {
   std::string cause, remedy;
   Retry retry = Retry::kNever;
+  ErrorCause error_cause = ErrorCause::kUnspecified;
 };
 
 struct FailedRequest {

@@ -4,7 +4,6 @@
 #include <cstring>
 
 #include "protocol/base/limits.h"
-#include "server/objects/store_support.h"
 
 namespace andyx::server {
 
@@ -15,8 +14,7 @@ Result<std::optional<SharedBytes>> SalvagingStore::get(const std::string& key,
   ObjectStore& first = unreadable_.contains(key) ? store_.impatient() : store_;
   lock.unlock();
   const auto is_own_fault = [&](const Error& error) {
-    return !error.message.contains(objects::kThrottlingCause) &&
-           !error.message.contains(objects::kArchivedCause) && reads_other_than(key);
+    return error.cause != ErrorCause::kObjectWithheld && reads_other_than(key);
   };
   auto read = first.get(key, range);
   if (read || !is_own_fault(read.error())) return read;

@@ -10,8 +10,6 @@ namespace andyx::server::objects {
 
 inline constexpr std::uint64_t kMaxObjectBytes = std::uint64_t{1} << 30;
 inline constexpr std::size_t kPageObjects = 1000;
-inline constexpr const char* kArchivedCause = "the object is archived";
-inline constexpr const char* kThrottlingCause = "the store is throttling requests";
 
 inline std::unexpected<Error> unavailable(std::string message, std::string remedy = {}) {
   return fail(ErrorCode::kObjectStoreUnavailable, std::move(message), std::move(remedy));

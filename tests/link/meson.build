@@ -3,5 +3,6 @@ link_test_sources = files(
   'echo_test.cc',
   'flow_test.cc',
   'move_test.cc',
+  'reply_test.cc',
   'request_link_test.cc',
 )

@@ -14,8 +14,7 @@ namespace andyx::cli {
 inline Status set_new_topic_settings(client::Scopes scopes, const std::string& path,
                                      std::vector<std::pair<std::string, std::string>> settings) {
   auto set = scopes.set_settings(path, settings);
-  if (!set && set.error().code == ErrorCode::kBadArgument &&
-      set.error().message.contains("another partitioner while it has key-index")) {
+  if (!set && set.error().cause == ErrorCause::kPartitionerIsIndexed) {
     std::string wanted;  // An empty value inherits the setting again.
     for (const auto& [key, value] : settings) {
       if (key == "key-index") wanted = value;

@@ -47,10 +47,9 @@ void print_warning(const client::Warning& warning) {
 // Names the flags for credentials if a server rejects a command that was run without any.
 Error with_login_remedy(Error error, bool anonymous) {
   if (!anonymous || error.code != ErrorCode::kUnauthorized) return error;
-  // These flags do not apply to the source of a mirror.
-  if (error.message.contains("the source")) return error;
+  if (error.cause == ErrorCause::kExternalSystem) return error;
   error.specific_remedy = "Authenticate with --user, --token-file or --profile.";
-  if (error.message.contains("manage users") || error.message.contains("requires authentication")) {
+  if (error.cause == ErrorCause::kAnonymousForbidden) {
     error.specific_remedy +=
         " If no administrator exists yet, run this on the server's machine: andyx-cli --server "
         "DATA_DIR/admin.sock user create NAME --admin '*'";
@@ -100,7 +99,7 @@ Result<client::ScopeInfo> find_topic_settings(Session& session, const std::strin
 }
 
 Error with_needed_permission(Error error, const char* permission) {
-  if (error.code == ErrorCode::kUnauthorized && error.specific_remedy.contains("the monitor, "))
+  if (error.cause == ErrorCause::kAnyPermissionSuffices)
     error.specific_remedy.append(" Of these, this command needs ").append(permission) += '.';
   return error;
 }

@@ -39,7 +39,7 @@ class Supervisor {
       else
         clusters_.target->run_and_wait([this] { copier_.forget_ends(); });
       // A client stays with its cluster, so only a new process can use one that has replaced it.
-      if (!done && done.error().message.contains("the last error was wrong_cluster")) {
+      if (!done && done.error().cause == ErrorCause::kClusterReplaced) {
         return board_.stop(fail(
             ErrorCode::kWrongCluster, done.error().message,
             "Check --server. If the cluster was replaced on purpose, start mirror run again."));

@@ -43,6 +43,7 @@ void Cluster::call(NodeId node, Fill fill, Repeat repeat, OnReply done, std::uin
                                       std::to_string(timeout_ms) + " ms; the last error was " +
                                       std::string(last.name()) + ": " + last.message,
                            .specific_remedy = last.specific_remedy});
+    if (last.code == ErrorCode::kWrongCluster) error.cause = ErrorCause::kClusterReplaced;
     error.stored = calls_.at(id).sent ? Storedness::kMaybeStored : Storedness::kNotStored;
     finish(id, std::unexpected(std::move(error)));
   });

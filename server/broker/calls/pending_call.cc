@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <cassert>
-#include <string_view>
 #include <utility>
 
 #include "protocol/base/try.h"
@@ -14,17 +13,12 @@
 #include "server/core/metadata/apply_commands.h"
 
 namespace andyx::server {
-namespace {
-
-constexpr std::string_view kUnknownOutcome = "the change may or may not take effect: ";
-
-}  // namespace
 
 std::unexpected<Error> malformed_response() {
   return fail(ErrorCode::kInternal, "its response is malformed or has an unexpected type");
 }
 
-bool has_unknown_outcome(const Error& error) { return error.message.starts_with(kUnknownOutcome); }
+bool has_unknown_outcome(const Error& error) { return error.cause == ErrorCause::kUnknownOutcome; }
 
 PendingCall::LocalOutcome::LocalOutcome(std::shared_ptr<PendingCall> call)
     : call_(std::move(call)) {}
@@ -136,7 +130,8 @@ void PendingCall::receive(NodeId node, Step step, const Result<const protocol::F
 void PendingCall::end_remote_attempt(NodeId node, Error error, bool may_have_run) {
   if (rules_.names_node) error.message = fmt::format("node {}: {}", node, error.message);
   if (may_have_run && !rules_.is_repeatable) {
-    error.message.insert(0, kUnknownOutcome);
+    error.cause = ErrorCause::kUnknownOutcome;
+    error.message.insert(0, "the change may or may not take effect: ");
     error.specific_remedy =
         "Check that the node is running, and whether the change has taken effect, before you repeat it.";
   }

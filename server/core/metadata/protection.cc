@@ -70,6 +70,7 @@ Status check_indexed_partitioners(const Image& before, const Image& after) {
                                        kMovedKeysAdvice,
                                        "cannot get another partitioner while it has key-index");
       });
+  if (!status) status.error().cause = ErrorCause::kPartitionerIsIndexed;
   return status;
 }
 

@@ -107,7 +107,8 @@ Outcome run_mirror(mirror::Clusters& clusters, const tools::StopSignal& signal,
   if (is_outdated) {
     return fail(ErrorCode::kUnauthorized,
                 "the source rejects the mirror, and the file of --source-config has changed",
-                "Start mirror run again. A service manager does that automatically.");
+                "Start mirror run again. A service manager does that automatically.",
+                ErrorCause::kExternalSystem);
   }
   display.log("stopped");
   return tools::kDone;

@@ -28,7 +28,8 @@ Result<net::UrlWithLogin> parse_address(const std::string& text) {
       address->without_login.find_first_of("@?#") != std::string::npos) {
     return fail(
         ErrorCode::kIo, "--from is not the URL of a registry",
-        "Use http://HOST:PORT or https://HOST:PORT, with an optional path. Pass credentials with --from-user and --from-password-file.");
+        "Use http://HOST:PORT or https://HOST:PORT, with an optional path. Pass credentials with --from-user and --from-password-file.",
+        ErrorCause::kExternalSystem);
   }
   while (address->without_login.ends_with('/')) address->without_login.pop_back();
   return std::move(*address);

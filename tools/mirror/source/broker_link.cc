@@ -142,7 +142,8 @@ void BrokerLink::lose_to(const Error& reason) {
   if (reason.code != ErrorCode::kNotEncrypted || step_ == Step::kReady) return lose(reason.message);
   fail_all(fail(ErrorCode::kUnauthorized, "TLS with the source failed: " + reason.message,
                 "Check security.protocol, ssl.ca.location and ssl.certificate.location in "
-                "--source-config.")
+                "--source-config.",
+                ErrorCause::kExternalSystem)
                .error());
 }
 
@@ -217,7 +218,8 @@ Status BrokerLink::continue_handshake() {
     return fail(ErrorCode::kUnauthorized,
                 fmt::format("{} authentication with the source's broker {} failed: {}",
                             config.mechanism, address_.text(), why),
-                "Check security.protocol and the sasl properties in --source-config.");
+                "Check security.protocol and the sasl properties in --source-config.",
+                ErrorCause::kExternalSystem);
   };
   if (step_ == Step::kVersions) {
     for (const auto& api : response_in<kafka::ApiVersionsRequest>(*handshake_).api_keys)

@@ -35,7 +35,8 @@ Error source_error(KafkaError code, std::string_view subject) {
     return fail(
                ErrorCode::kUnauthorized, std::move(message),
                "At the source, grant the mirror's user Read and DescribeConfigs on the topics, and "
-               "Describe on the groups.")
+               "Describe on the groups.",
+               ErrorCause::kExternalSystem)
         .error();
   }
   return fail(ErrorCode::kConnectionLost, std::move(message), "Check the source's brokers.")

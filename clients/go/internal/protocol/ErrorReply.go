@@ -173,8 +173,20 @@ func (rcv *ErrorReply) Condition(obj *ConditionFailure) *ConditionFailure {
 	return nil
 }
 
+func (rcv *ErrorReply) Cause() byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(28))
+	if o != 0 {
+		return rcv._tab.GetByte(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *ErrorReply) MutateCause(n byte) bool {
+	return rcv._tab.MutateByteSlot(28, n)
+}
+
 func ErrorReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(12)
+	builder.StartObject(13)
 }
 func ErrorReplyAddCode(builder *flatbuffers.Builder, code uint16) {
 	builder.PrependUint16Slot(0, code, 0)
@@ -214,6 +226,9 @@ func ErrorReplyAddLimitBytes(builder *flatbuffers.Builder, limitBytes uint64) {
 }
 func ErrorReplyAddCondition(builder *flatbuffers.Builder, condition flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(11, flatbuffers.UOffsetT(condition), 0)
+}
+func ErrorReplyAddCause(builder *flatbuffers.Builder, cause byte) {
+	builder.PrependByteSlot(12, cause, 0)
 }
 func ErrorReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

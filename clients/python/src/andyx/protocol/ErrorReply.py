@@ -129,7 +129,14 @@ class ErrorReply(object):
             return obj
         return None
 
-def ErrorReplyStart(builder): builder.StartObject(12)
+    # ErrorReply
+    def Cause(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(28))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint8Flags, o + self._tab.Pos)
+        return 0
+
+def ErrorReplyStart(builder): builder.StartObject(13)
 def Start(builder):
     return ErrorReplyStart(builder)
 def ErrorReplyAddCode(builder, code): builder.PrependUint16Slot(0, code, 0)
@@ -171,6 +178,9 @@ def AddLimitBytes(builder, limitBytes):
 def ErrorReplyAddCondition(builder, condition): builder.PrependUOffsetTRelativeSlot(11, flatbuffers.number_types.UOffsetTFlags.py_type(condition), 0)
 def AddCondition(builder, condition):
     return ErrorReplyAddCondition(builder, condition)
+def ErrorReplyAddCause(builder, cause): builder.PrependUint8Slot(12, cause, 0)
+def AddCause(builder, cause):
+    return ErrorReplyAddCause(builder, cause)
 def ErrorReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return ErrorReplyEnd(builder)
