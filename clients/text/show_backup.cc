@@ -78,6 +78,30 @@ Json backup_status_json(const client::BackupStatus& status) {
           {"verified_age_ms", check_age_json(status, status.verified_us)}};
 }
 
+std::string verification_table(const client::BackupVerification& verification) {
+  tools::Table table({">CHECKED", ">READ", ">REPAIRED", ">REPLACED", ">DAMAGED"});
+  table.add({number(verification.objects),
+             tools::short_bytes(static_cast<double>(verification.bytes)),
+             number(verification.repaired), number(verification.replaced.size()),
+             number(verification.damaged.size())});
+  std::string text = table.text();
+  for (const std::string& key : verification.replaced)
+    text += "replaced: only older backups still need the damaged object " + key + '\n';
+  for (const std::string& line : verification.damaged) text += "damaged: " + line + '\n';
+  return text;
+}
+
+Json verification_json(const client::BackupVerification& verification) {
+  return {{"requested", tools::format_time(verification.requested_us)},
+          {"running", verification.running},
+          {"failure", verification.failure.empty() ? Json() : Json(verification.failure)},
+          {"objects", verification.objects},
+          {"bytes", verification.bytes},
+          {"repaired", verification.repaired},
+          {"replaced", verification.replaced},
+          {"damaged", verification.damaged}};
+}
+
 Json restored_topic_json(const std::string& topic, const client::BackupInfo& source) {
   Json json{{"topic", topic_url(topic)}};
   json.update(backup_json(source));

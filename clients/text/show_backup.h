@@ -15,6 +15,8 @@ std::string backups_table(const std::vector<client::BackupInfo>& backups);
 Json backups_json(const std::vector<client::BackupInfo>& backups);
 std::string backup_status_table(const client::BackupStatus& status);
 Json backup_status_json(const client::BackupStatus& status);
+std::string verification_table(const client::BackupVerification& verification);
+Json verification_json(const client::BackupVerification& verification);
 Json restored_topic_json(const std::string& topic, const client::BackupInfo& source);
 
 }  // namespace andyx::cli

@@ -58,8 +58,17 @@ BackupState with_pending_bytes(BackupState state, const Responses<BackupResponse
 
 }  // namespace
 
-void request_backup(Admitted<Action::kBackupCreate> admitted, bool take_over,
+void request_backup(Admitted<Action::kBackupCreate> admitted, bool take_over, bool verify,
                     Done<BackupState> done) {
+  if (verify) {
+    if (take_over)
+      return done(fail(ErrorCode::kBadArgument, "a verification cannot take the object store over",
+                       "Specify either take_over or verify."));
+    ANDYX_TRY_DONE(done,
+                   require_feature_level(admitted.loop().image(), FeatureLevel::kVisibleProblems,
+                                         "verifying backups on request"));
+    return ask_backup_controller(admitted.loop(), {.step = BackupStep::kVerify}, std::move(done));
+  }
   ask_backup_controller(admitted.loop(),
                         {.step = take_over ? BackupStep::kTakeOver : BackupStep::kCreate},
                         std::move(done));
@@ -85,13 +94,14 @@ void describe_backups(Admitted<Action::kBackupStatus> admitted, Done<BackupState
 
 void restore_topic(Admitted<Action::kBackupRestoreTopic> admitted, std::string topic,
                    std::string new_name, BackupId backup, bool allows_missing_chunks,
-                   Done<BackupState> done) {
+                   bool allows_later_losses, Done<BackupState> done) {
   ask_backup_controller(admitted.loop(),
                         {.step = BackupStep::kRestoreTopic,
                          .backup = backup,
                          .topic = std::move(topic),
                          .new_name = std::move(new_name),
-                         .allows_missing_chunks = allows_missing_chunks},
+                         .allows_missing_chunks = allows_missing_chunks,
+                         .allows_later_losses = allows_later_losses},
                         std::move(done));
 }
 

@@ -70,7 +70,7 @@ Status verify_backups(const BackupArguments& arguments) {
   if (!*found)
     return fail(
         ErrorCode::kDataLoss, "every consistent backup has a missing or corrupt object",
-        "If this store is a copy, wait until the copying has finished. Otherwise, put those objects back. If the cluster still has their messages, it uploads them again after its next check, which a restart of the controller starts. A restore with --read-only shows whether they cost messages.");
+        "If this store is a copy, wait until the copying has finished. Otherwise, put those objects back. If the cluster still has their messages, andyx-cli backup verify makes it upload them again. A restore with --read-only shows whether they cost messages.");
   const BackupName& name = **found;
   const std::int64_t age_ms = (net::wall_time_us() - name.time_us) / 1'000;
   std::cout << fmt::format(R"({{"backup":{},"time":"{}","age_ms":{}}})", name.id.backup,

@@ -109,15 +109,21 @@ void BackupController::handle(const BackupRequest& request, Done<BackupResponse>
     return;
   }
   // The state is older than the attempt that this request causes.
-  const auto current = monitor_.health();
+  auto current = monitor_.health();
   if (!current) return done(not_leading_backups());
-  {
+  BackupState& state = current->state;
+  if (request.step != BackupStep::kVerify) {
     const std::scoped_lock lock(mutex_);
     if (request.step != BackupStep::kStatus) is_requested_ = true;
     if (request.step == BackupStep::kTakeOver) takes_over_ = true;
+    wake_.notify_all();
+  } else if (!verifier_.request()) {
+    if (!current->has(kBackupFailing)) return done(not_leading_backups());
+    return done(
+        fail(state.problem_code, "the backups cannot be verified: " + state.problem, state.remedy));
   }
-  wake_.notify_all();
-  done(BackupResponse{.state = current->state});
+  state.verification = verifier_.report();
+  done(BackupResponse{.state = std::move(state)});
 }
 
 Result<BackupResponse> BackupController::restore_topic(const BackupRequest& request) {
@@ -127,7 +133,9 @@ Result<BackupResponse> BackupController::restore_topic(const BackupRequest& requ
   ANDYX_TRY(command);
   const auto source = sweeper_.pin(command->backup);
   ANDYX_TRY(source);
-  const Status created = decide(*command);
+  const bool salvages = (request.allows_missing_chunks || request.allows_later_losses) &&
+                        node_.controller->image()->feature_level >= SalvageTopicCommand::kLevel;
+  const Status created = salvages ? decide(SalvageTopicCommand{*command}) : decide(*command);
   sweeper_.unpin(command->backup);
   ANDYX_TRY(created);
   return BackupResponse{.version = node_.controller->image()->position,

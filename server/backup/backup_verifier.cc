@@ -25,6 +25,7 @@ constexpr std::chrono::seconds kVerificationSlice{10};
 constexpr int kRecentChecksPerPass = 1'008;  // ten minutes in seven days
 // This many chunks take one page of each listing, and the reads of about 70 indexes.
 constexpr std::int64_t kChunksPerRecentCheck = 1'000;
+constexpr std::uint64_t kMaxVerifiedBytesPerS = 64 * limits::kMiB;
 // The value of VerificationRecord::next_partition in the last part of a pass.
 constexpr PartitionId kOlderBackups = std::numeric_limits<PartitionId>::max();
 
@@ -32,7 +33,7 @@ std::uint64_t verification_rate(const Manifest& manifest, std::chrono::milliseco
   std::uint64_t bytes = 0;
   for (const LogBackup& log : manifest.logs) bytes += log.chunk_bytes;
   return std::clamp<std::uint64_t>(2 * bytes / static_cast<std::uint64_t>(interval.count()) * 1'000,
-                                   4 * limits::kMiB, 64 * limits::kMiB);
+                                   4 * limits::kMiB, kMaxVerifiedBytesPerS);
 }
 
 bool is_of_older_backup(const DamagedObject& object) { return object.last_backup != 0; }
@@ -86,6 +87,8 @@ void BackupVerifier::reset(VerificationRecord record) {
   record_ = std::move(record);
   newest_.reset();
   failure_.reset();
+  report_ = {};
+  has_new_request_ = false;
   is_reset_ = true;
   changed_.notify_all();
 }
@@ -105,8 +108,39 @@ void BackupVerifier::suspect(const std::string& key) {
   changed_.notify_all();
 }
 
-void BackupVerifier::forget(const std::string& key) {
+bool BackupVerifier::request() {
   const std::scoped_lock lock(mutex_);
+  if (!newest_) return false;
+  if (report_.is_running) return true;
+  report_ = {.requested_us = net::wall_time_us(), .is_running = true};
+  has_new_request_ = true;
+  changed_.notify_all();
+  return true;
+}
+
+VerificationReport BackupVerifier::report() const {
+  const std::scoped_lock lock(mutex_);
+  if (report_.requested_us == 0) return {};
+  VerificationReport current = report_;
+  for (const DamagedObject& object : record_.damaged) {
+    if (std::ranges::count(current.replaced, object.key) != 0 && is_of_older_backup(object))
+      continue;
+    current.damaged.push_back(describe_damage(object) +
+                              (object.is_lost ? ", and cannot be uploaded again" : ""));
+  }
+  return current;
+}
+
+void BackupVerifier::mark_intact(const std::string& key) {
+  const std::scoped_lock lock(mutex_);
+  report_.repaired += std::erase_if(record_.damaged,
+                                    [&](const DamagedObject& object) { return object.key == key; });
+  changed_.notify_all();
+}
+
+void BackupVerifier::mark_replaced(const std::string& key) {
+  const std::scoped_lock lock(mutex_);
+  if (report_.replaced.size() < kMaxDamaged) report_.replaced.push_back(key);
   std::erase_if(record_.damaged, [&](const DamagedObject& object) { return object.key == key; });
   changed_.notify_all();
 }
@@ -170,29 +204,45 @@ void BackupVerifier::run() {
     changed_.wait(lock, [this] { return is_stopping_ || newest_; });
     if (is_stopping_) return;
     if (std::exchange(is_reset_, false)) next_recent_ = next_listing_ = {};
+    const bool is_new_request = std::exchange(has_new_request_, false);
+    if (is_new_request) begin_requested_pass();
+    bytes_per_s_ = report_.is_running ? kMaxVerifiedBytesPerS
+                                      : verification_rate(newest_->manifest, pass_interval_);
     lock.unlock();
-    const Status checked = run_due_checks();
+    const Status checked = run_due_checks(is_new_request);
     lock.lock();
-    if (!check_wanted()) continue;
+    if (!check_wanted() || has_new_request_) continue;
+    if (report_.is_running && !checked) report_.failure = checked.error().message;
+    if (!checked || record_.pass_began_us == 0) report_.is_running = false;
     if (!failure_) failing_since_ = net::steady_now();
     failure_ = checked ? std::nullopt : std::optional(checked.error());
     if (checked && (record_.pass_began_us != 0 || !unread_bundles_.empty())) continue;
     changed_.wait_for(
         lock, std::min<std::chrono::milliseconds>(recent_interval_, std::chrono::minutes(1)),
-        [&] { return !check_wanted() || (checked && !suspects_.empty()); });
+        [&] { return !check_wanted() || has_new_request_ || (checked && !suspects_.empty()); });
   }
 }
 
-Status BackupVerifier::run_due_checks() {
+// An unfinished pass is abandoned, because objects may have been damaged since it read them.
+void BackupVerifier::begin_requested_pass() {
+  next_listing_ = {};
+  paused_ = {};
+  record_.pass_began_us = net::wall_time_us();
+  record_.pass_backup = newest_->name.id.backup;
+  record_.next_partition = 0;
+  record_.next_position = 0;
+  report_.objects = report_.bytes = 0;
+}
+
+Status BackupVerifier::run_due_checks(bool is_new_request) {
   auto backup = newest();
   ANDYX_TRY(backup);
-  bytes_per_s_ = verification_rate((*backup)->manifest, pass_interval_);
   ANDYX_TRY(check_suspects());
   const TimeUs began_us = net::wall_time_us();
   const bool compares = net::steady_now() >= next_listing_;
   if (compares || net::steady_now() >= next_recent_) {
     ANDYX_TRY(check_recent_objects(**backup));
-    ANDYX_TRY(check_lost_objects());
+    ANDYX_TRY(check_lost_objects(is_new_request));
     ANDYX_TRY(forget_expired_damage());
     ANDYX_TRY(update([this] { examined_.clear(); }));
     next_recent_ = net::steady_now() + recent_interval_;
@@ -217,6 +267,7 @@ Status BackupVerifier::pace(std::uint64_t bytes) {
                                        1'000'000 / bytes_per_s_);
   next_request_ = std::max<net::Instant>(next_request_ + cost, net::steady_now());
   std::unique_lock lock(mutex_);
+  if (report_.is_running) report_.bytes += bytes;
   changed_.wait_until(lock, next_request_, [this] { return is_stopping_ || is_reset_; });
   return check_wanted();
 }
@@ -226,6 +277,7 @@ Status BackupVerifier::pace(std::uint64_t bytes) {
 // An object that keeps failing while the store works, as on a bad sector, counts as corrupt.
 Status BackupVerifier::inspect(const NeededObject& object, CheckDepth depth,
                                const BackupName* older) {
+  ANDYX_TRY(update([this] { report_.objects += report_.is_running ? 1 : 0; }));
   for (int attempt = 1;; ++attempt) {
     const auto condition = check_object(store_, object, depth, pace_);
     // Only the download may have been bad.
@@ -313,17 +365,17 @@ Status BackupVerifier::check_suspects() {
 }
 
 // Somebody may have put them back.
-Status BackupVerifier::check_lost_objects() {
+Status BackupVerifier::check_lost_objects(bool checks_all) {
   const std::vector<DamagedObject> damaged = record().damaged;
   const net::Instant deadline = net::steady_now() + kVerificationSlice;
-  for (std::size_t i = 0; i < damaged.size() && net::steady_now() < deadline; ++i) {
+  for (std::size_t i = 0; i < damaged.size() && (checks_all || net::steady_now() < deadline); ++i) {
     const DamagedObject& object = damaged[next_lost_++ % damaged.size()];
     if (object.awaits_repair() ||
         check_object(store_, {object.kind, object.key, object.chunk}, CheckDepth::kContents,
                      pace_) != ObjectCondition::kIntact)
       continue;
     log::info("a lost object is intact again", {{"object", object.key}});
-    forget(object.key);
+    mark_intact(object.key);
   }
   return {};
 }

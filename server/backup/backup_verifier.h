@@ -9,7 +9,7 @@
 //
 // The last is a *pass*, which aims to take half of its interval. It reads the newest backup, and
 // then what each older one has that its successor lacks. It keeps its position in the
-// VerificationRecord.
+// VerificationRecord. A request makes all checks due, and begins a new pass at the highest rate.
 //
 // Thread-safe. It has its own thread, on which it calls `on_damage`.
 #pragma once
@@ -26,6 +26,7 @@
 #include "server/backup/object_check.h"
 #include "server/backup/stored_backup.h"
 #include "server/broker/tiering/remote_storage.h"
+#include "server/core/backup/backup_messages.h"
 #include "server/objects/patient_store.h"
 
 namespace andyx::server {
@@ -45,9 +46,15 @@ class BackupVerifier {
   void follow(std::shared_ptr<const StoredBackup> newest);
   // Has a bundle, or a chunk and its index, read soon because a reader or restore has failed on it.
   void suspect(const std::string& key);
+  // Has everything verified now, unless an earlier request is still running. Returns false if there
+  // is no backup to follow yet.
+  bool request();
+  // Describes the latest request since reset(), if any.
+  VerificationReport report() const;
 
   // The outcomes of a repair.
-  void forget(const std::string& key);
+  void mark_intact(const std::string& key);
+  void mark_replaced(const std::string& key);
   void mark_lost(const std::string& key);
 
   VerificationRecord record() const;
@@ -64,11 +71,12 @@ class BackupVerifier {
   };
 
   void run();
-  Status run_due_checks();
+  void begin_requested_pass();  // the caller holds the mutex
+  Status run_due_checks(bool is_new_request);
   Status check_suspects();
   Status check_recent_objects(const StoredBackup& backup);
   Status read_new_bundles();
-  Status check_lost_objects();
+  Status check_lost_objects(bool checks_all);
   Status forget_expired_damage();
   Result<std::int64_t> compare_chunks(const StoredBackup& backup);  // returns their number
   Status continue_pass(const StoredBackup& backup);
@@ -107,9 +115,10 @@ class BackupVerifier {
 
   mutable std::mutex mutex_;
   net::Condition changed_;
-  bool is_stopping_ = false, is_reset_ = false;
+  bool is_stopping_ = false, is_reset_ = false, has_new_request_ = false;
   Backup newest_;
   VerificationRecord record_;
+  VerificationReport report_;  // without `damaged`; at most kMaxDamaged are `replaced`
   std::set<std::string> suspects_, examined_;  // at most kMaxDamaged per `recent_interval_`
   std::optional<Error> failure_;
   net::Instant failing_since_;

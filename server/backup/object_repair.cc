@@ -42,7 +42,7 @@ Manifest ObjectRepair::prepare(const StoredBackup& previous) {
       failure_->message.insert(0, describe_damage(object) + ", and cannot be written again: ");
     } else if (*is_intact) {
       log::info("a damaged object has been written again", {{"object", object.key}});
-      verifier_.forget(object.key);
+      verifier_.mark_intact(object.key);
     }
   }
   return next;
@@ -142,7 +142,7 @@ Status ObjectRepair::check(const StoredBackup& next, std::vector<DamagedObject>&
 void ObjectRepair::finish() {
   for (const std::string& key : std::exchange(replaced_, {})) {
     log::info("new backups no longer need a damaged object", {{"object", key}});
-    verifier_.forget(key);
+    verifier_.mark_replaced(key);
   }
 }
 

@@ -152,10 +152,15 @@ Result<RestoreTopicCommand> plan_topic_restore(ObjectStore& store, const Image& 
                 "Specify another name with --as.");
   // The delays stay short, because a client waits, and a shutdown cannot interrupt them.
   const net::Instant deadline = net::steady_now() + std::chrono::seconds(100);
-  Downloader downloader(store, {.memory_bytes = 16 * limits::kMiB,
-                                .patience = std::chrono::seconds(15),
-                                .is_wanted = [deadline] { return net::steady_now() < deadline; }});
   std::vector<std::string> losses;
+  DownloadOptions options{.memory_bytes = 16 * limits::kMiB,
+                          .patience = std::chrono::seconds(15),
+                          .is_wanted = [deadline] { return net::steady_now() < deadline; }};
+  // An unreadable object must be accepted even if it costs no message, or the replicas would wait
+  // for it. This thread uses `losses` only while no download is in flight.
+  if (image.feature_level >= SalvageTopicCommand::kLevel)
+    options.on_unreadable = [&](const std::string& line) { losses.push_back(line); };
+  Downloader downloader(store, std::move(options));
   const auto found =
       find_topic_in_backups(downloader.store(), image, *name, request.backup, losses);
   ANDYX_TRY(found);
@@ -206,16 +211,22 @@ Status TopicRestorer::restore(const Waiting& waiting) {
     progress_ = line;
   };
   show("");
-  Downloader downloader(*remote_.store, {.memory_bytes = remote_.buffer_bytes / 2,
-                                         .is_wanted = [this] { return !is_stopping_; },
-                                         .on_retry =
-                                             [&](const std::string& line) {
-                                               log::warn(
-                                                   "cannot download a restored topic",
-                                                   {{"topic", topic.name.path()}, {"error", line}});
-                                               show(line);
-                                             },
-                                         .on_progress = show});
+  DownloadOptions options{.memory_bytes = remote_.buffer_bytes / 2,
+                          .is_wanted = [this] { return !is_stopping_; },
+                          .on_retry =
+                              [&](const std::string& line) {
+                                log::warn("cannot download a restored topic",
+                                          {{"topic", topic.name.path()}, {"error", line}});
+                                show(line);
+                              },
+                          .on_progress = show};
+  if (source.salvages) {
+    options.on_unreadable = [&](const std::string& line) {
+      log::error("the restore of a topic gives up an object",
+                 {{"topic", topic.name.path()}, {"error", line}});
+    };
+  }
+  Downloader downloader(*remote_.store, std::move(options));
   const auto backups = list_backups(downloader.store());
   ANDYX_TRY(backups);
   const auto name = find_backup(*backups, source.backup);

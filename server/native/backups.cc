@@ -19,7 +19,8 @@ Done<BackupState> then_send_backups(Reply reply) {
 
 void handle(Admitted<Action::kBackupCreate> admitted, const protocol::BackupCreate& body,
             Reply reply) {
-  request_backup(std::move(admitted), body.take_over(), then_send_backups(std::move(reply)));
+  request_backup(std::move(admitted), body.take_over(), body.verify(),
+                 then_send_backups(std::move(reply)));
 }
 
 void handle(Admitted<Action::kBackupList> admitted, const protocol::BackupList& /*body*/,
@@ -36,7 +37,8 @@ void handle(Admitted<Action::kBackupRestoreTopic> admitted,
             const protocol::BackupRestoreTopic& body, Reply reply) {
   restore_topic(std::move(admitted), std::string(field_text(body.topic())),
                 std::string(field_text(body.new_name())), body.backup(),
-                body.allow_missing_chunks(), then_send_backups(std::move(reply)));
+                body.allow_missing_chunks(), body.allow_later_losses(),
+                then_send_backups(std::move(reply)));
 }
 
 }  // namespace andyx::server

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -32,36 +33,73 @@ Outcome show_created_backup(Session& session, std::uint64_t id) {
   return print(session.json() ? json_line(backup_json(*found)) : backup_table(*found));
 }
 
-Outcome run_backup(Session& session, const BackupCreateOptions& options) {
-  client::Admin admin = session.client.admin();
-  auto requested = admin.request_backup(options.take_over);
-  ClusterWait wait(options.waiting);
+// Takes a backup, and returns the status once it has succeeded or failed, or nothing after a
+// timeout. `requested_us` becomes the time of the last request.
+Result<std::optional<client::BackupStatus>> attempt_backup(client::Admin& admin, bool take_over,
+                                                           ClusterWait& wait,
+                                                           TimeUs& requested_us) {
+  auto requested = admin.request_backup(take_over);
   while (true) {
     ANDYX_TRY(requested);
     const auto status = admin.backup_status();
     ANDYX_TRY(status);
-    const bool has_ended = status->attempted_us >= requested->now_us;
-    if (has_ended) {
-      const auto& problem = status->problem;
-      if (!problem || status->backed_up_us >= requested->now_us) {
-        if (problem && problem->code == ErrorCode::kDataLoss) {
-          Error lost = *problem;
-          lost.message.insert(0, "backup " + number(status->last_backup) + " was written, but ");
-          return std::unexpected(std::move(lost));
-        }
-        if (problem) print_note(escape_field(problem->message));
-        return show_created_backup(session, status->last_backup);
-      }
-      if (problem->code != ErrorCode::kOverloaded) return std::unexpected(*problem);
-    }
+    requested_us = requested->now_us;
+    const bool has_ended = status->attempted_us >= requested_us;
+    const bool is_catching_up = status->problem &&
+                                status->problem->code == ErrorCode::kOverloaded &&
+                                status->backed_up_us < requested_us;
+    if (has_ended && !is_catching_up) return *status;
     // A new controller starts an attempt by itself, but its clock may be behind.
     const bool is_new_controller =
         status->now_us < requested->now_us || status->attempted_us < requested->attempted_us;
     if (has_ended || is_new_controller) requested = admin.request_backup();
     const std::string pending =
         tools::short_bytes(static_cast<double>(status->pending_bytes)) + " pending";
-    if (!wait.pause(isatty(STDERR_FILENO) != 0 ? pending : "")) return tools::kTimedOut;
+    if (!wait.pause(isatty(STDERR_FILENO) != 0 ? pending : "")) return std::nullopt;
   }
+}
+
+Outcome run_backup(Session& session, const BackupCreateOptions& options) {
+  client::Admin admin = session.client.admin();
+  ClusterWait wait(options.waiting);
+  TimeUs requested_us = 0;
+  const auto ended = attempt_backup(admin, options.take_over, wait, requested_us);
+  ANDYX_TRY(ended);
+  if (!*ended) return tools::kTimedOut;
+  const client::BackupStatus& status = **ended;
+  if (auto problem = status.problem) {
+    if (status.backed_up_us < requested_us) return std::unexpected(*problem);
+    if (problem->code == ErrorCode::kDataLoss) {
+      problem->message.insert(0, "backup " + number(status.last_backup) + " was written, but ");
+      return std::unexpected(*problem);
+    }
+    print_note(escape_field(problem->message));
+  }
+  return show_created_backup(session, status.last_backup);
+}
+
+Outcome show_verification(Session& session, const client::BackupVerification& result,
+                          const std::optional<Error>& problem) {
+  Outcome printed =
+      print(session.json() ? json_line(verification_json(result)) : verification_table(result));
+  if (!result.failure.empty())
+    return fail(ErrorCode::kObjectStoreUnavailable,
+                "the verification is incomplete: " + result.failure,
+                "Check the object store, then run the command again.");
+  if (!result.damaged.empty())
+    return fail(ErrorCode::kDataLoss, "damage remains" + (problem ? ": " + problem->message : ""),
+                problem ? std::string(problem->borrowed_remedy()) : "Run the command again.");
+  if (result.replaced.empty()) return printed;
+  return fail(ErrorCode::kDataLoss,
+              "the objects of the newest backup are intact, but older backups remain damaged",
+              "Put the objects back from a copy of the store, or wait until those backups expire.");
+}
+
+// A problem is always shown, because the verification waits if too many repairs fail.
+std::string verification_progress(const client::BackupStatus& status) {
+  if (status.problem) return escape_field(status.problem->message);
+  if (!status.verification || isatty(STDERR_FILENO) == 0) return "";
+  return tools::short_bytes(static_cast<double>(status.verification->bytes)) + " read";
 }
 
 // Returns an empty string if every partition can be read.
@@ -125,6 +163,32 @@ Outcome create_backup(Session& session, const BackupCreateOptions& options) {
   return run_confirmed(session, consequences, [&] { return run_backup(session, options); });
 }
 
+Outcome verify_backups(Session& session, const Waiting& waiting) {
+  client::Admin admin = session.client.admin();
+  ClusterWait wait(waiting);
+  ANDYX_TRY(admin.request_backup_verification());
+  for (TimeUs repair_requested_us = 0;;) {
+    const auto status = admin.backup_status();
+    ANDYX_TRY(status);
+    const auto& result = status->verification;
+    if (!result) {
+      // A new controller knows nothing of the request, and accepts it after its first backup.
+      const auto again = admin.request_backup_verification();
+      if (!again && again.error().code != ErrorCode::kNoController) ANDYX_TRY(again);
+      repair_requested_us = 0;
+    } else if (!result->running) {
+      if (repair_requested_us != 0 || result->damaged.empty() || !result->failure.empty())
+        return show_verification(session, *result, status->problem);
+      // Repairs are part of a backup.
+      const auto ended = attempt_backup(admin, false, wait, repair_requested_us);
+      ANDYX_TRY(ended);
+      if (!*ended) return tools::kTimedOut;
+      continue;
+    }
+    if (!wait.pause(verification_progress(*status))) return tools::kTimedOut;
+  }
+}
+
 Outcome list_backups(Session& session) {
   return show(session, session.client.admin().list_backups(), &backups_json, &backups_table);
 }
@@ -138,7 +202,11 @@ Outcome restore_topic(Session& session, const TopicRestoreOptions& options) {
   client::Admin admin = session.client.admin();
   const std::string name = session.full_name(options.new_name);
   const std::string original = session.full_name(options.topic);
-  auto source = admin.restore_topic(original, name, options.backup);
+  // Only a rejection lists the losses that the controller finds.
+  auto source =
+      admin.restore_topic(original, name, options.backup,
+                          options.allow_missing_chunks ? client::RestoreLosses::kFoundLater
+                                                       : client::RestoreLosses::kNone);
   if (!source && source.error().code == ErrorCode::kDataLoss && options.allow_missing_chunks) {
     print_note(escape_field(source.error().message));
     source = admin.restore_topic(original, name, options.backup, true);

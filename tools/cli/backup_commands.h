@@ -21,6 +21,7 @@ struct TopicRestoreOptions {
 };
 
 Outcome create_backup(Session& session, const BackupCreateOptions& options);
+Outcome verify_backups(Session& session, const Waiting& waiting);
 Outcome list_backups(Session& session);
 Outcome show_backup_status(Session& session);
 Outcome restore_topic(Session& session, const TopicRestoreOptions& options);

@@ -26,6 +26,15 @@ void add_backup_create(CLI::App& group, Chosen& chosen) {
   add_backup_timeout(command, options->waiting);
 }
 
+void add_backup_verify(CLI::App& group, Chosen& chosen) {
+  const auto waiting = std::make_shared<Waiting>(Waiting{.wait = true});
+  CLI::App& command = add_call(
+      group, "verify", "Read and repair the objects of all backups now, and wait for the result",
+      chosen, [waiting](Session& s) { return verify_backups(s, *waiting); });
+  add_backup_timeout(command, *waiting);
+  command.footer("Exits with status 3 if any retained backup still has a damaged object.");
+}
+
 void add_topic_restore(CLI::App& group, Chosen& chosen) {
   const auto options = std::make_shared<TopicRestoreOptions>();
   CLI::App& command = add_call(
@@ -40,7 +49,7 @@ void add_topic_restore(CLI::App& group, Chosen& chosen) {
       "Backup to use (default: the newest consistent one that has the topic)", 1);
   command.add_flag(
       "--allow-missing-chunks", options->allow_missing_chunks,
-      "Restore everything else if objects are missing or corrupt, and list what is lost");
+      "Restore everything else if objects are missing, corrupt or unreadable, and list what is lost");
   add_backup_timeout(command, options->waiting);
   command.footer("The new topic has no subscriptions and no retention limit.");
 }
@@ -48,15 +57,16 @@ void add_topic_restore(CLI::App& group, Chosen& chosen) {
 }  // namespace
 
 void add_backup_commands(CLI::App& app, Chosen& chosen) {
-  CLI::App& group =
-      add_group(app, "backup", "Take and list backups in the object store, and restore topics");
+  CLI::App& group = add_group(
+      app, "backup", "Take, list and verify backups in the object store, and restore topics");
   add_backup_create(group, chosen);
+  add_backup_verify(group, chosen);
   add_call(group, "list", "List the backups, the oldest first", chosen, list_backups).alias("ls");
   add_call(group, "status", "Show the age of the last backup, the pending bytes and any problem",
            chosen, show_backup_status);
   add_topic_restore(group, chosen);
   group.footer(
-      "To verify a backup or to restore a whole cluster, use andyx-server backup.\n"
+      "To restore a whole cluster, or to verify a backup without one, use andyx-server backup.\n"
       "Without an object store, andyx-cli metadata backup saves the metadata, but no messages.");
 }
 

@@ -26,7 +26,8 @@ class ClusterWait {
       std::fputs("andyx-cli: stopped waiting, because --wait-timeout has expired\n", stderr);
       return false;
     }
-    if (progress != printed_) std::fprintf(stderr, "andyx-cli: waiting: %s\n", progress.c_str());
+    if (progress != printed_ && !progress.empty())
+      std::fprintf(stderr, "andyx-cli: waiting: %s\n", progress.c_str());
     printed_ = progress;
     std::this_thread::sleep_until(std::min(now + kPollInterval, deadline_));
     return true;

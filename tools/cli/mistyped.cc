@@ -71,7 +71,6 @@ constexpr OtherName kOtherCommands[] = {
     {"cluster disk", "status", "andyx-cli node status"},
     {"backup", "restore",
      "andyx-server backup restore' for a cluster, or 'andyx-cli backup restore-topic"},
-    {"backup", "verify", "andyx-server backup verify"},
     {"backup", "metadata", "andyx-cli metadata backup"},
     {"metadata", "copy", "andyx-server metadata copy"},
     {"metadata", "fork", "andyx-server metadata fork"},

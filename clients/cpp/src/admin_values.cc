@@ -189,6 +189,17 @@ BackupStatus backup_status_of(const protocol::BackupReply& in) {
                       .pending_bytes = in.pending_bytes(),
                       .checked_us = in.checked_us(),
                       .verified_us = in.verified_us()};
+  if (in.verify_requested_us() != 0) {
+    const auto line = [](const flatbuffers::String& one) { return one.str(); };
+    status.verification = BackupVerification{.requested_us = in.verify_requested_us(),
+                                             .running = in.verify_running(),
+                                             .failure = text(in.verify_failure()),
+                                             .objects = in.verify_objects(),
+                                             .bytes = in.verify_bytes(),
+                                             .repaired = in.verify_repaired(),
+                                             .replaced = values(in.verify_replaced(), line),
+                                             .damaged = values(in.verify_damaged(), line)};
+  }
   if (in.problem_code() != 0) {
     status.problem = Error{.code = static_cast<ErrorCode>(in.problem_code()),
                            .message = text(in.problem()),

@@ -26,6 +26,18 @@ Result<BackupStatus> Admin::request_backup(bool take_over) {
                            take_over ? Repeat::kNo : Repeat::kYes, backup_status_of);
 }
 
+Result<BackupVerification> Admin::request_backup_verification() {
+  ANDYX_TRY(require_ability(*impl_, kVerifiesBackups, "verifying backups on request", "0.6.0"));
+  const auto status = ask_about_backups(*impl_, request(protocol::CreateBackupCreate, false, true),
+                                        Repeat::kYes, backup_status_of);
+  ANDYX_TRY(status);
+  if (status->verification) return *status->verification;
+  // The client has reconnected to an older node since the check.
+  return fail(ErrorCode::kUnsupportedVersion,
+              "an older node has requested a backup instead of a verification",
+              "Upgrade all nodes of the cluster to version 0.6.0 or later.");
+}
+
 Result<BackupStatus> Admin::backup_status() {
   return ask_about_backups(*impl_, request(protocol::CreateBackupStatus), Repeat::kYes,
                            backup_status_of);
@@ -42,10 +54,17 @@ Result<BackupInfo> Admin::restore_topic(const std::string& topic, const std::str
 
 Result<BackupInfo> Admin::restore_topic(const std::string& topic, const std::string& new_name,
                                         std::uint64_t backup, bool allow_missing_chunks) {
+  return restore_topic(topic, new_name, backup,
+                       allow_missing_chunks ? RestoreLosses::kAll : RestoreLosses::kNone);
+}
+
+Result<BackupInfo> Admin::restore_topic(const std::string& topic, const std::string& new_name,
+                                        std::uint64_t backup, RestoreLosses accepted) {
   constexpr std::uint32_t kBackupSearchMs = 120'000;
   const auto used = ask_about_backups(
       *impl_,
-      request(protocol::CreateBackupRestoreTopic, topic, new_name, backup, allow_missing_chunks),
+      request(protocol::CreateBackupRestoreTopic, topic, new_name, backup,
+              accepted == RestoreLosses::kAll, accepted == RestoreLosses::kFoundLater),
       Repeat::kNo, backups_of, kBackupSearchMs);
   ANDYX_TRY(used);
   if (used->size() != 1) return invalid_response("does not contain exactly one backup");

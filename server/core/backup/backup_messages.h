@@ -26,6 +26,7 @@ enum class BackupStep : std::uint8_t {
   kRestoreTopic,
   // From the controller to a main, at FeatureLevel::kSecondFailure. `logs` names the chunk.
   kRebuildChunk,
+  kVerify,  // to the controller, at FeatureLevel::kVisibleProblems
 };
 
 struct BackupRequest {
@@ -38,7 +39,7 @@ struct BackupRequest {
   bool is_urgent = false;         // the upload is not spread over time
   std::vector<LogBackup> logs{};  // of the previous backup
   std::string topic{}, new_name{};
-  bool allows_missing_chunks = false;
+  bool allows_missing_chunks = false, allows_later_losses = false;
 };
 
 struct RecordedMain {
@@ -60,6 +61,15 @@ struct ReaderFailure {
   std::string error{};
 };
 
+// The fields of BackupReply whose names begin with `verify_`.
+struct VerificationReport {
+  TimeUs requested_us = 0;
+  bool is_running = false;
+  std::string failure{};
+  std::uint64_t objects = 0, bytes = 0, repaired = 0;
+  std::vector<std::string> replaced{}, damaged{};
+};
+
 // The fields up to `verified_us` are those of BackupReply in protocol/schema/cluster.fbs. The
 // others are here because BackupResponse can grow only at its end.
 struct BackupState {
@@ -72,6 +82,7 @@ struct BackupState {
   TimeUs checked_us = 0, verified_us = 0;
   std::vector<ReaderFailure> reader_failures{};  // for kPendingBytes
   ChunkRebuild rebuild{};
+  VerificationReport verification{};
 
   void set_problem(const Error& error) {
     problem_code = error.code;

@@ -14,6 +14,7 @@ namespace {
 
 constexpr const char* kLastBackupKey = "store.last-backup";
 constexpr const char* kRestoreSourceKey = "store.restore-source";
+constexpr const char* kSalvageSuffix = " salvage";  // of its value
 constexpr const char* kRemoteMessagesKey = "store.remote-messages";
 
 std::uint64_t second_number_of(std::string_view value) {
@@ -33,7 +34,8 @@ std::optional<RestoreSource> restore_source(const Topic& topic) {
   const auto found = topic.own.values.find(kRestoreSourceKey);
   if (found == topic.own.values.end()) return std::nullopt;
   return RestoreSource{number_of(found->second),
-                       static_cast<TopicId>(second_number_of(found->second))};
+                       static_cast<TopicId>(second_number_of(found->second)),
+                       found->second.ends_with(kSalvageSuffix)};
 }
 
 bool may_have_remote_messages(const Topic& topic) {
@@ -90,6 +92,17 @@ Outcome RestoreTopicCommand::apply(Image& image, TimeUs time_us) const {
     partition.main_epoch = std::max(partition.main_epoch, main_epoch);
     topic.put_partition(std::move(partition));
   }
+  put_topic(image, std::move(topic));
+  return created;
+}
+
+Outcome SalvageTopicCommand::apply(Image& image, TimeUs time_us) const {
+  if (auto status = require_feature_level(image, kLevel, "giving up unreadable objects"); !status)
+    return {.status = status};
+  Outcome created = restore.apply(image, time_us);
+  if (!created.status) return created;
+  Topic topic = *image.find_topic(restore.create.name);
+  topic.own.values[kRestoreSourceKey] += kSalvageSuffix;
   put_topic(image, std::move(topic));
   return created;
 }

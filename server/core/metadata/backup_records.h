@@ -20,6 +20,7 @@ std::optional<RecordedBackup> recorded_backup(const Image& image);
 struct RestoreSource {
   std::uint64_t backup = 0;
   TopicId topic = 0;
+  bool salvages = false;  // the user has accepted the loss of unreadable objects
 };
 std::optional<RestoreSource> restore_source(const Topic& topic);
 

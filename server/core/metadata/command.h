@@ -509,6 +509,14 @@ struct RestoreTopicCommand {
   static constexpr bool kAdds = true;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
+// Also lets the replicas give up unreadable objects. A flag after `create` would keep that struct
+// from growing.
+struct SalvageTopicCommand {
+  RestoreTopicCommand restore{};
+  static constexpr bool kAdds = true;
+  static constexpr FeatureLevel kLevel = FeatureLevel::kVisibleProblems;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
 
 // These three fail with kSchemaConflict if the registry is no longer as it was checked.
 struct RegisterSchemaCommand {
@@ -550,7 +558,7 @@ struct Command
             ConfigureGroupCommand, AssignReplicasCommand, ConfigureClusterCommand,
             SetClientQuotasCommand, LoseReplicaCommand, ChangePartitionsCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
-            ConfigureSubjectCommand> {
+            ConfigureSubjectCommand, SalvageTopicCommand> {
   using OneOf::OneOf;
 };
 
@@ -570,7 +578,7 @@ struct Wish
             CreateAclsCommand, DeleteAclsCommand, ConfigureGroupCommand, AssignReplicasCommand,
             ConfigureClusterCommand, SetClientQuotasCommand, LoseReplicaCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
-            ConfigureSubjectCommand, CatchUpProposal> {
+            ConfigureSubjectCommand, CatchUpProposal, SalvageTopicCommand> {
   using OneOf::OneOf;
 };
 

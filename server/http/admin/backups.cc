@@ -25,10 +25,13 @@ void describe_any_backups(Admitted<Action::kBackupStatus> admitted, Done<BackupS
 void show_backup_status(AdminCall& call) {
   if (call.failed(Input::query(call.request).finish())) return;
   const auto text = [](const BackupState& state) {
-    auto status = cli::backup_status_json(client_value(client::backup_status_of, state));
+    const auto value = client_value(client::backup_status_of, state);
+    auto status = cli::backup_status_json(value);
     status["configured"] = state.now_us != 0;
     status["attempted"] =
         state.attempted_us == 0 ? cli::Json() : cli::Json(tools::format_time(state.attempted_us));
+    status["verification"] =
+        value.verification ? cli::verification_json(*value.verification) : cli::Json();
     return status;
   };
   call.run(describe_any_backups, then_show(text));
@@ -45,11 +48,12 @@ void show_backups(AdminCall& call) {
 void start_backup(AdminCall& call) {
   Input body = Input::body(call.request);
   const bool take_over = body.flag("take_over").value_or(false);
+  const bool verify = body.flag("verify").value_or(false);
   if (call.failed(body.finish())) return;
   const auto text = [](const BackupState& state) {
     return cli::json_line({{"requested", tools::format_time(state.now_us)}});
   };
-  call.run(request_backup, then_show(text), take_over);
+  call.run(request_backup, then_show(text), take_over, verify);
 }
 
 void start_topic_restore(AdminCall& call) {
@@ -66,7 +70,7 @@ void start_topic_restore(AdminCall& call) {
     return cli::restored_topic_json(name, used.empty() ? client::BackupInfo{} : used.front());
   };
   call.extra_ms = 120'000;  // finding the topic can take many downloads
-  call.run(restore_topic, then_show(text), *topic, *new_name, backup, allows_missing_chunks);
+  call.run(restore_topic, then_show(text), *topic, *new_name, backup, allows_missing_chunks, false);
 }
 
 }  // namespace
@@ -76,8 +80,9 @@ void add_backups(std::vector<Route>& routes) {
   routes.insert(routes.end(),
                 {{"GET", backups, by_api<show_backups>, "List the backups, the oldest first", "",
                   "", "backups"},
-                 {"POST", backups, by_api<start_backup>, "Request a backup, without waiting for it",
-                  "", "new_backup", "requested_backup"},
+                 {"POST", backups, by_api<start_backup>,
+                  "Request a backup or a verification, without waiting for it", "", "new_backup",
+                  "requested_backup"},
                  {"GET", backups + "/status", by_api<show_backup_status>,
                   "Show the age of the last backup, the pending bytes and any problem", "", "",
                   "backup_status"},

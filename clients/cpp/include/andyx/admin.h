@@ -384,6 +384,10 @@ class Admin {
   // backup_status() has reached the now_us of this result. `take_over` makes this cluster the owner
   // of the store, and is not repeated after an unknown outcome.
   Result<BackupStatus> request_backup(bool take_over = false);
+  // Has the cluster read all objects of its backups now and repair them, without waiting. It joins
+  // a requested verification that is still running. backup_status() reports it until the controller
+  // changes. Fails with kUnsupportedVersion unless all nodes run 0.6.0 or later.
+  Result<BackupVerification> request_backup_verification();
   Result<BackupStatus> backup_status();
   Result<std::vector<BackupInfo>> list_backups();  // the oldest first
   // Creates the topic `new_name`, without subscriptions or a retention limit, and returns the
@@ -395,6 +399,9 @@ class Admin {
                                    std::uint64_t backup = 0);
   Result<BackupInfo> restore_topic(const std::string& topic, const std::string& new_name,
                                    std::uint64_t backup, bool allow_missing_chunks);
+  // With RestoreLosses::kNone, a replica waits for an unreadable object instead of giving it up.
+  Result<BackupInfo> restore_topic(const std::string& topic, const std::string& new_name,
+                                   std::uint64_t backup, RestoreLosses accepted);
 
   // Sends a request of Confluent's Schema Registry API, such as GET /subjects, to the registry of a
   // namespace (empty: the user's). `target` is a percent-encoded path with its query. The API's own

@@ -107,6 +107,25 @@ struct BackupInfo {
   bool consistent = false;  // all partitions are from the same moment
 };
 
+// The losses that Admin::restore_topic() accepts.
+enum class RestoreLosses : std::uint8_t {
+  kNone,
+  kFoundLater,  // only those that the replicas find after the topic has been created
+  kAll,
+};
+
+// The progress and the result of Admin::request_backup_verification().
+struct BackupVerification {
+  TimeUs requested_us = 0;
+  bool running = false;                  // repairs can continue after it
+  std::string failure{};                 // why it has ended early
+  std::uint64_t objects = 0, bytes = 0;  // an object that is checked again counts again
+  std::uint64_t repaired = 0;  // the damaged objects that have become intact since the request
+  // The keys of up to 256 that new backups have stopped needing. Older backups still need them.
+  std::vector<std::string> replaced{};
+  std::vector<std::string> damaged{};  // describes each object that is known to be damaged now
+};
+
 // The state of backups. All times are those of the controller.
 struct BackupStatus {
   std::uint64_t last_backup = 0;  // the newest consistent one; 0: there is none
@@ -118,8 +137,9 @@ struct BackupStatus {
   std::optional<Error> problem{};
   std::uint64_t pending_bytes = 0;  // an estimate, set by Admin::backup_status()
   // When the cluster last began a complete check of the newest backup's objects; 0: never.
-  TimeUs checked_us = 0;   // their names and sizes
-  TimeUs verified_us = 0;  // their contents
+  TimeUs checked_us = 0;                             // their names and sizes
+  TimeUs verified_us = 0;                            // their contents
+  std::optional<BackupVerification> verification{};  // the latest request to this controller
 };
 
 struct StopAdvice {

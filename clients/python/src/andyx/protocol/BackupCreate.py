@@ -31,12 +31,22 @@ class BackupCreate(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-def BackupCreateStart(builder): builder.StartObject(1)
+    # BackupCreate
+    def Verify(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(6))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def BackupCreateStart(builder): builder.StartObject(2)
 def Start(builder):
     return BackupCreateStart(builder)
 def BackupCreateAddTakeOver(builder, takeOver): builder.PrependBoolSlot(0, takeOver, 0)
 def AddTakeOver(builder, takeOver):
     return BackupCreateAddTakeOver(builder, takeOver)
+def BackupCreateAddVerify(builder, verify): builder.PrependBoolSlot(1, verify, 0)
+def AddVerify(builder, verify):
+    return BackupCreateAddVerify(builder, verify)
 def BackupCreateEnd(builder): return builder.EndObject()
 def End(builder):
     return BackupCreateEnd(builder)

@@ -119,7 +119,89 @@ class BackupReply(object):
             return self._tab.Get(flatbuffers.number_types.Int64Flags, o + self._tab.Pos)
         return 0
 
-def BackupReplyStart(builder): builder.StartObject(11)
+    # BackupReply
+    def VerifyRequestedUs(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(26))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Int64Flags, o + self._tab.Pos)
+        return 0
+
+    # BackupReply
+    def VerifyRunning(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(28))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # BackupReply
+    def VerifyFailure(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(30))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+    # BackupReply
+    def VerifyObjects(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(32))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
+        return 0
+
+    # BackupReply
+    def VerifyBytes(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(34))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
+        return 0
+
+    # BackupReply
+    def VerifyRepaired(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(36))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
+        return 0
+
+    # BackupReply
+    def VerifyReplaced(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(38))
+        if o != 0:
+            a = self._tab.Vector(o)
+            return self._tab.String(a + flatbuffers.number_types.UOffsetTFlags.py_type(j * 4))
+        return ""
+
+    # BackupReply
+    def VerifyReplacedLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(38))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # BackupReply
+    def VerifyReplacedIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(38))
+        return o == 0
+
+    # BackupReply
+    def VerifyDamaged(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(40))
+        if o != 0:
+            a = self._tab.Vector(o)
+            return self._tab.String(a + flatbuffers.number_types.UOffsetTFlags.py_type(j * 4))
+        return ""
+
+    # BackupReply
+    def VerifyDamagedLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(40))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # BackupReply
+    def VerifyDamagedIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(40))
+        return o == 0
+
+def BackupReplyStart(builder): builder.StartObject(19)
 def Start(builder):
     return BackupReplyStart(builder)
 def BackupReplyAddLastBackup(builder, lastBackup): builder.PrependUint64Slot(0, lastBackup, 0)
@@ -158,6 +240,36 @@ def AddCheckedUs(builder, checkedUs):
 def BackupReplyAddVerifiedUs(builder, verifiedUs): builder.PrependInt64Slot(10, verifiedUs, 0)
 def AddVerifiedUs(builder, verifiedUs):
     return BackupReplyAddVerifiedUs(builder, verifiedUs)
+def BackupReplyAddVerifyRequestedUs(builder, verifyRequestedUs): builder.PrependInt64Slot(11, verifyRequestedUs, 0)
+def AddVerifyRequestedUs(builder, verifyRequestedUs):
+    return BackupReplyAddVerifyRequestedUs(builder, verifyRequestedUs)
+def BackupReplyAddVerifyRunning(builder, verifyRunning): builder.PrependBoolSlot(12, verifyRunning, 0)
+def AddVerifyRunning(builder, verifyRunning):
+    return BackupReplyAddVerifyRunning(builder, verifyRunning)
+def BackupReplyAddVerifyFailure(builder, verifyFailure): builder.PrependUOffsetTRelativeSlot(13, flatbuffers.number_types.UOffsetTFlags.py_type(verifyFailure), 0)
+def AddVerifyFailure(builder, verifyFailure):
+    return BackupReplyAddVerifyFailure(builder, verifyFailure)
+def BackupReplyAddVerifyObjects(builder, verifyObjects): builder.PrependUint64Slot(14, verifyObjects, 0)
+def AddVerifyObjects(builder, verifyObjects):
+    return BackupReplyAddVerifyObjects(builder, verifyObjects)
+def BackupReplyAddVerifyBytes(builder, verifyBytes): builder.PrependUint64Slot(15, verifyBytes, 0)
+def AddVerifyBytes(builder, verifyBytes):
+    return BackupReplyAddVerifyBytes(builder, verifyBytes)
+def BackupReplyAddVerifyRepaired(builder, verifyRepaired): builder.PrependUint64Slot(16, verifyRepaired, 0)
+def AddVerifyRepaired(builder, verifyRepaired):
+    return BackupReplyAddVerifyRepaired(builder, verifyRepaired)
+def BackupReplyAddVerifyReplaced(builder, verifyReplaced): builder.PrependUOffsetTRelativeSlot(17, flatbuffers.number_types.UOffsetTFlags.py_type(verifyReplaced), 0)
+def AddVerifyReplaced(builder, verifyReplaced):
+    return BackupReplyAddVerifyReplaced(builder, verifyReplaced)
+def BackupReplyStartVerifyReplacedVector(builder, numElems): return builder.StartVector(4, numElems, 4)
+def StartVerifyReplacedVector(builder, numElems):
+    return BackupReplyStartVerifyReplacedVector(builder, numElems)
+def BackupReplyAddVerifyDamaged(builder, verifyDamaged): builder.PrependUOffsetTRelativeSlot(18, flatbuffers.number_types.UOffsetTFlags.py_type(verifyDamaged), 0)
+def AddVerifyDamaged(builder, verifyDamaged):
+    return BackupReplyAddVerifyDamaged(builder, verifyDamaged)
+def BackupReplyStartVerifyDamagedVector(builder, numElems): return builder.StartVector(4, numElems, 4)
+def StartVerifyDamagedVector(builder, numElems):
+    return BackupReplyStartVerifyDamagedVector(builder, numElems)
 def BackupReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return BackupReplyEnd(builder)
