@@ -66,7 +66,7 @@ void handle(FromNode admitted, const protocol::TransactionMarkers& body, Reply r
 
 void handle(FromNode admitted, const protocol::BackupCall& body, Reply reply) {
   const auto request = decode_object<BackupRequest>(carried_bytes(&body));
-  if (!request || request->step > BackupStep::kRebuildChunk)
+  if (!request || request->step > BackupStep::kVerify)
     return reply.error(Error{ErrorCode::kBadArgument, "the request about a backup is malformed"});
   backup_call().serve(
       admitted.loop(), *request,
