@@ -295,6 +295,7 @@ def test_a_tenant_cannot_reach_another_through_backups(shop: Http, lab: Http) ->
     restore = {"topic": f"{shop.name}/p/c/orders", "new_name": f"{lab.name}/p/c/copy"}
     for method, path, body in (("GET", "", None), ("GET", "/status", None), ("POST", "", {}), ("POST", "/restore-topic", restore)):
         assert lab.error(method, f"/clusters/backups{path}", body) in (401, 403)
+    assert lab.error("POST", "/clusters/backups", {"verify": True}) in (401, 403)
 
 
 def test_schemas_stay_within_their_namespace(root: Http, shop: Http, lab: Http, topic: str) -> None:

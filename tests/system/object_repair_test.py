@@ -1,10 +1,14 @@
 """A running cluster finds damaged objects, and uploads them again while it has their data."""
 
+import json
 import os
 import random
+import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 import pytest
 from harness.seeds import seed
@@ -13,9 +17,9 @@ from support.aging import metrics
 from support.backups import SHORT_RETENTION, SMALL_CHUNKS, TIERED, Store, back_up, evict, fill, read, restore
 from support.nodes import Cluster, Node
 from support.packages import released_program
-from support.served_store import ServedStore
+from support.served_store import ServedStore, s3_error
 from support.servers import Servers
-from support.waiting import wait_for
+from support.waiting import PATIENCE_S, wait_for
 
 VERIFY_OFTEN = ("--backup-verify-interval-ms", "200")
 WAYS = ("missing", "truncated", "corrupt")
@@ -303,3 +307,125 @@ def test_the_next_controller_continues(start_cluster: Callable[..., Cluster], st
     chunk.unlink()
     wait_for(lambda: has_content(chunk, content), "the repair")
     assert cluster.running().cli_json("backup", "status")["verified_age_ms"] > verified_ms
+
+
+def verify(node: Node) -> tuple[int, Any]:
+    """Returns the exit status and the report of `backup verify`."""
+    result = node.try_cli("backup", "verify", "--output", "json")
+    assert result.stdout, result.stderr
+    return result.returncode, json.loads(result.stdout)
+
+
+def test_a_requested_verification_repairs_objects(servers: Servers, store: Store) -> None:
+    node, chunk = back_up_and_verify(servers, store)
+    originals = {path: path.read_bytes() for path in (chunk, store.objects("indexes")[1], store.objects("metadata")[-1])}
+    for path, way in zip(originals, reversed(WAYS), strict=True):
+        damage(path, way, 100)
+    status, report = verify(node)
+    assert (status, report["repaired"], report["damaged"]) == (0, 3, [])
+    assert all(has_content(path, content) for path, content in originals.items())
+    status, report = verify(node)
+    assert (status, report["repaired"]) == (0, 0)
+    assert report["objects"] >= 2 * len(store.objects("chunks"))
+    assert report["bytes"] >= 14_000
+
+
+def test_a_requested_verification_fails_while_older_backups_are_damaged(servers: Servers, store: Store) -> None:
+    node, _ = back_up_and_verify(servers, store)
+    node.create_topic("tail")
+    values = fill(node, "tail", 1)
+    back_up(node)
+    bundle = store.objects("bundles")[-1]
+    damage(bundle, "corrupt", 500)
+    for field in "replaced", "damaged":
+        status, report = verify(node)
+        assert (status, [bundle.name in line for line in report[field]]) == (3, [True])
+    restore(node, *store.options, "--take-over")
+    assert read(node, "tail") == values
+
+
+def test_a_requested_verification_fails_until_a_lost_chunk_is_back(start_node: Callable[..., Node], store: Store) -> None:
+    node = start_node(*store.options, *SMALL_CHUNKS)
+    node.create_topic("t", 1, *TIERED)
+    fill(node, "t", 14)
+    evict(node, "t")
+    chunk = store.objects("chunks")[0]
+    content = chunk.read_bytes()
+    damage(chunk, "corrupt", 100)
+    status, report = verify(node)
+    assert (status, [chunk.name in line for line in report["damaged"]]) == (3, [True])
+    chunk.write_bytes(content)
+    assert (verify(node)[0], problem(node)) == (0, "")
+
+
+def test_a_requested_verification_fails_with_the_store(start_node: Callable[..., Node], store: Store) -> None:
+    with ServedStore(store) as s3:
+        node = start_node(*s3.options, *SMALL_CHUNKS)
+        node.create_topic("t")
+        fill(node, "t", 14)
+        back_up(node)
+        s3.rule = lambda *_: s3_error(403, "AccessDenied")
+        status, report = verify(node)
+        assert (status, "AccessDenied" in report["failure"], report["damaged"]) == (3, True, [])
+        s3.rule = lambda method, _: s3_error(403, "AccessDenied") if method == "PUT" else None
+        damage(store.objects("chunks")[0], "corrupt", 200)
+        status, report = verify(node)
+        assert (status, report["failure"], len(report["damaged"])) == (3, None, 1)
+        s3.rule = lambda *_: None
+        assert verify(node)[0] == 0
+        restore(node, *s3.options, "--read-only")
+        assert "read_only" in node.try_cli("backup", "verify").stderr
+
+
+def test_a_requested_verification_works_over_http(servers: Servers, store: Store) -> None:
+    node, chunk = back_up_and_verify(servers, store)
+    route = "/api/v3/clusters/backups"
+    damage(chunk, "corrupt", 200)
+    assert node.http_error("POST", route, {"verify": True, "take_over": True}).status == 400
+    assert node.http("GET", f"{route}/status")["verification"] is None
+    node.http("POST", route, {"verify": True})
+    wait_for(lambda: node.http("GET", f"{route}/status")["verification"]["repaired"] == 1, "the repair")
+
+
+@pytest.mark.failover
+def test_a_requested_verification_outlasts_the_controller(start_cluster: Callable[..., Cluster], store: Store) -> None:
+    with ServedStore(store) as s3, ThreadPoolExecutor() as pool:
+        cluster = start_cluster(*s3.options, *SMALL_CHUNKS)
+        wait_for(lambda: all(node.cli_json("cluster", "status")["feature_level"] >= 4 for node in cluster), "the feature level")
+        cluster.create_topic("t", 1, "--replication-factor", "3")
+        controller = cluster[cluster[1].cli_json("cluster", "status")["controller"]]
+        other = cluster.elect("t", next(node for node in cluster if node is not controller))
+        assert verify(other)[0] == 0
+        fill(other, "t", 14)
+        back_up(other)
+        chunk = store.objects("chunks")[0]
+        content = chunk.read_bytes()
+        damage(chunk, "corrupt", 200)
+        reached, released = threading.Event(), threading.Event()
+
+        def hold(_method: str, key: str) -> None:
+            if store.path / key == chunk:
+                reached.set()
+                released.wait(PATIENCE_S)
+
+        s3.rule = hold
+        waiting = pool.submit(verify, other)
+        assert reached.wait(PATIENCE_S)
+        assert other.try_cli("backup", "verify", "--wait-timeout", "300ms").returncode == 4
+        controller.kill()
+        released.set()
+        assert (waiting.result()[0], has_content(chunk, content)) == (0, True)
+
+
+def test_a_requested_verification_is_rejected_during_an_upgrade(new_cluster: Callable[..., Cluster], store: Store, tmp_path: Path) -> None:
+    cluster = new_cluster(*store.options, "--backup-interval-ms", "1h", size=2)
+    cluster[1].program = released_program("4c318a91", "andyx-server", tmp_path)
+    cluster[2].options += ["--roles", "broker"]
+    cluster.start()
+    wait_for(lambda: all(node.cli_json("cluster", "status")["feature_level"] == 3 for node in cluster), "the feature level")
+    backup = back_up(cluster[2])
+    for node in cluster:
+        result = node.try_cli("backup", "verify")
+        assert (result.returncode != 0, "unsupported_version" in result.stderr) == (True, True)
+        assert node.http_error("POST", "/api/v3/clusters/backups", {"verify": True}).status >= 400
+    assert int(back_up(cluster[2])) == int(backup) + 1

@@ -9,7 +9,8 @@ import random
 import re
 import shutil
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -17,7 +18,7 @@ from confluent_kafka import Producer
 from harness.seeds import seed
 
 from support.backups import SMALL_CHUNKS, Store, back_up, fill, read, restore, run_server, try_restore
-from support.nodes import ENVIRONMENT, Node, run_program
+from support.nodes import ENVIRONMENT, Cluster, Node, run_program
 from support.packages import SERVER
 from support.records import fetch
 from support.restored_logs import BackedUp, back_up_small_cluster, committed, end_offset
@@ -331,3 +332,59 @@ def test_the_restore_of_a_topic_lists_its_losses(servers: Servers, tmp_path: Pat
     assert node.try_cli("backup", "restore-topic", "t", "--as", "newest").returncode == 3
     node.cli("backup", "restore-topic", "t", "--as", "newest", ALLOW)
     assert read(node, "newest") == read(node, "older") == values[:10]
+
+
+@pytest.mark.parametrize("kind", ["chunks", "bundles"])
+def test_an_unreadable_object_costs_a_restored_topic_only_its_own_messages(start_cluster: Callable[..., Cluster], tmp_path: Path, kind: str) -> None:
+    store = Store(tmp_path)
+    with ServedStore(store) as s3:
+        cluster = start_cluster(*s3.options, *SMALL_CHUNKS, "--backup-interval-ms", "1h")
+        node = cluster[1]
+        wait_for(lambda: all(each.cli_json("cluster", "status")["feature_level"] >= 4 for each in cluster), "the feature level")
+        cluster.create_topic("t", 1, "--replication-factor", "3", "--set", "dedup-window-ms=10m")
+        values = fill(cluster.main_of("t"), "t", 14)
+        back_up(node)
+        while not (holding(store, "bundles", values[-1]) and values[-1].startswith("tail")):
+            values += fill(cluster.main_of("t"), "t", 1, f"tail-{len(values)}")
+            back_up(node)
+        node.cli("topic", "delete", "t", "--yes")
+        path = holding(store, kind, values[5 if kind == "chunks" else -1])[0]
+        own = {offset for offset, value in enumerate(values) if value.encode() in path.read_bytes()}
+        s3.rule = lambda _, key: s3_error(403, "AccessDenied") if store.path / key == path else None
+
+        rejected = node.try_cli("backup", "restore-topic", "t", "--as", "copy")
+        assert (rejected.returncode, "AccessDenied" in rejected.stderr, listed(rejected.stderr, "t", "are lost")) == (3, True, own)
+        accepted = node.try_cli("backup", "restore-topic", "t", "--as", "copy", ALLOW)
+        assert (accepted.returncode, listed(accepted.stderr, "t", "are lost")) == (0, own), accepted.stderr
+
+        def serves_copy(replica: Node) -> bool:
+            return bool(fetch(replica, "copy").high_watermark == len(values))
+
+        for replica in cluster:
+            cluster.elect("copy", replica)
+            wait_for(partial(serves_copy, replica), "the new main")
+            for offset in set(range(len(values))) - own:
+                assert committed(replica, "copy", range(offset, offset + 1)) == {offset: values[offset].encode()}
+
+
+def test_a_replica_gives_up_an_unreadable_object_only_if_that_is_accepted(servers: Servers, tmp_path: Path) -> None:
+    store = Store(tmp_path)
+    with ServedStore(store) as s3:
+        node = servers.start_node(*s3.options, *SMALL_CHUNKS, "--backup-interval-ms", "1h")
+        wait_for(lambda: node.cli_json("backup", "status")["verified_age_ms"] is not None, "the first pass")
+        node.create_topic("t", 1, "--set", "dedup-window-ms=10m")
+        values = fill(node, "t", 14)
+        back_up(node)
+        denied = str(holding(store, "chunks", values[5])[0].relative_to(store.path))
+        # The controller's read succeeds, so only the replica notices, as in a large topic.
+        s3.rule = lambda _, key: s3_error(403, "AccessDenied") if key == denied and denied in s3.keys("GET") else None
+        s3.exchanges.clear()
+        accepted = node.try_cli("backup", "restore-topic", "t", "--as", "partial", ALLOW, "--wait-timeout", "20s")
+        assert (accepted.returncode, 5 in listed(accepted.stderr.replace("partial", "/partial"), "partial", "are lost")) == (0, True)
+
+        s3.exchanges.clear()
+        assert node.try_cli("backup", "restore-topic", "t", "--as", "whole", "--wait-timeout", "1s").returncode == 4
+        wait_for(lambda: "cannot restore a replica" in node.log(), "the failed attempt")
+        s3.rule = lambda *_: None
+        wait_for(lambda: node.partitions("whole")[0]["replica_offsets"], "the restore")
+        assert read(node, "whole") == values
