@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "protocol/base/limits.h"
-#include "server/broker/follow.h"
-#include "server/broker/routing.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/calls/follow.h"
 
 namespace andyx::server {
 namespace {

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "server/broker/access.h"
+#include "server/broker/session/access.h"
 
 namespace andyx::server {
 

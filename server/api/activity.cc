@@ -6,9 +6,9 @@
 #include "server/api/released_calls.h"
 #include "server/broker/activity/activity_history.h"
 #include "server/broker/calls/ask.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/mains.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/mains.h"
+#include "server/broker/session/session.h"
 #include "server/broker/subscription/subscription_start.h"
 
 namespace andyx::server {

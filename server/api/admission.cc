@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "server/broker/core_loop.h"
-#include "server/broker/routing.h"
-#include "server/broker/session.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 namespace {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "server/api/compaction.h"
-#include "server/broker/routing.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/schemas/loop_schemas.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/apply_commands.h"
 
 namespace andyx::server {

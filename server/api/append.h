@@ -5,8 +5,8 @@
 #include <cstdint>
 
 #include "server/api/admission.h"
-#include "server/broker/partition/append_request.h"
-#include "server/broker/partition/mirror_queue.h"
+#include "server/broker/log/append_request.h"
+#include "server/broker/replica/mirror_queue.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {

@@ -7,9 +7,9 @@
 #include <unordered_set>
 #include <utility>
 
-#include "server/broker/core_loop.h"
 #include "server/broker/disks/disk_set.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {

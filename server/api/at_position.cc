@@ -4,7 +4,7 @@
 #include <cassert>
 
 #include "server/broker/calls/ask_mains.h"
-#include "server/broker/join_outcomes.h"
+#include "server/broker/loop/join_outcomes.h"
 
 namespace andyx::server {
 

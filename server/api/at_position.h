@@ -11,7 +11,7 @@
 
 #include "common_generated.h"
 #include "server/broker/calls/call_type.h"
-#include "server/broker/over_mains.h"
+#include "server/broker/calls/over_mains.h"
 
 namespace andyx::server {
 

@@ -10,8 +10,8 @@
 #include "protocol/base/try_done.h"
 #include "server/backup/backup_calls.h"
 #include "server/broker/calls/ask.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/over_mains.h"
+#include "server/broker/calls/over_mains.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/metadata/apply_commands.h"
 
 namespace andyx::server {

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "protocol/base/try_done.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/shared_call.h"
-#include "server/broker/routing.h"
 
 namespace andyx::server {
 namespace {

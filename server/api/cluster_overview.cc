@@ -5,10 +5,10 @@
 #include "server/api/released_calls.h"
 #include "server/backup/backups.h"
 #include "server/base/storage_trouble.h"
+#include "server/broker/assembly/loop_load.h"
 #include "server/broker/calls/ask.h"
-#include "server/broker/loop_load.h"
-#include "server/broker/replication/replication_control.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/replication_control.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/metadata_peer.h"
 #include "server/metadata/raft_metadata_log.h"
 

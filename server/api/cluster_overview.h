@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "server/api/admission.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/cluster/cluster_controller.h"
 #include "server/core/cluster/cluster_status.h"
 #include "server/core/cluster/safe_to_stop.h"

@@ -3,9 +3,9 @@
 #include <limits>
 #include <utility>
 
-#include "server/broker/over_mains.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/session.h"
+#include "server/broker/calls/over_mains.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/session/session.h"
 #include "server/core/cluster/cluster_status.h"
 
 namespace andyx::server {

@@ -11,7 +11,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
 #include "server/api/admission.h"
-#include "server/broker/replication/healing.h"
+#include "server/broker/replica/healing.h"
 #include "server/broker/replication/pull_sessions.h"
 #include "server/core/cluster/node_sessions.h"
 #include "server/core/metadata/proposal_answer.h"

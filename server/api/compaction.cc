@@ -9,10 +9,10 @@
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/api/released_calls.h"
 #include "server/broker/calls/ask.h"
+#include "server/broker/calls/over_mains.h"
 #include "server/broker/compaction/compaction.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/over_mains.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 namespace {

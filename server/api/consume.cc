@@ -6,10 +6,10 @@
 
 #include "protocol/base/kafka_group_name.h"
 #include "server/api/outputs.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/waiting_memory.h"
-#include "server/broker/routing.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/broker/subscription/queued_answer.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/metadata/subscription_rules.h"

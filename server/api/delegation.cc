@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "protocol/auth/dead_letter_topic.h"
-#include "server/broker/dead_letter_access.h"
+#include "server/broker/session/dead_letter_access.h"
 
 namespace andyx::server {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/shared_call.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 
 namespace andyx::server {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/replication/hand_overs.h"
 
 namespace andyx::server {

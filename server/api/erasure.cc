@@ -9,8 +9,8 @@
 #include "server/api/applied_deletions.h"
 #include "server/api/released_calls.h"
 #include "server/broker/calls/ask.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/disks/disk_commands.h"
+#include "server/broker/loop/core_loop.h"
 
 namespace andyx::server {
 namespace {

@@ -9,10 +9,10 @@
 #include "server/api/released_calls.h"
 #include "server/api/share_groups.h"
 #include "server/broker/calls/ask.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/group_listing.h"
-#include "server/broker/join_outcomes.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/join_outcomes.h"
 #include "server/core/group/group_settings.h"
 #include "server/core/metadata/apply_commands.h"
 

@@ -5,12 +5,12 @@
 #include <utility>
 
 #include "server/api/share_groups.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/follow.h"
+#include "server/broker/calls/follow.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/group_coordinators.h"
 #include "server/broker/group/image_catalog.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/core/group/group_settings.h"
 #include "server/core/metadata/apply_commands.h"
 

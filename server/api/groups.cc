@@ -2,12 +2,12 @@
 
 #include <utility>
 
-#include "server/broker/core_loop.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/group_coordinators.h"
 #include "server/broker/group/group_index.h"
 #include "server/broker/group/group_listing.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/core/group/group_settings.h"
 #include "server/core/metadata/share_subscription.h"
 

@@ -12,14 +12,14 @@
 #include "protocol/base/blocked_reason.h"
 #include "server/api/read_budget.h"
 #include "server/api/released_calls.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/ask.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/group/group_lag.h"
-#include "server/broker/mains.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/partition/visible_lag.h"
-#include "server/broker/routing.h"
-#include "server/broker/session.h"
+#include "server/broker/log/visible_lag.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/mains.h"
+#include "server/broker/replica/partition.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "server/api/settings_barrier.h"
-#include "server/broker/follow.h"
-#include "server/broker/routing.h"
-#include "server/broker/session.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/calls/follow.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/proposal.h"
 #include "server/core/metadata/protection.h"

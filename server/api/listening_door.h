@@ -19,8 +19,8 @@
 #include "protocol/base/limits.h"
 #include "protocol/net/local.h"
 #include "protocol/net/tcp.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/door.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/door.h"
 
 namespace andyx::server {
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "server/api/loop_reader.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/routing.h"
 #include "server/objects/traffic_counter.h"
 
 namespace andyx::server {

@@ -18,8 +18,8 @@
 #include "protocol/base/shared_bytes.h"
 #include "protocol/net/loop.h"
 #include "server/api/admission.h"
-#include "server/broker/partition/commit_watches.h"
-#include "server/broker/partition/read_request.h"
+#include "server/broker/log/commit_watches.h"
+#include "server/broker/log/read_request.h"
 #include "server/core/partition/aborted_transactions.h"
 
 namespace andyx::server {

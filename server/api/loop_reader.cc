@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/broker/routing.h"
+#include "server/broker/assembly/routing.h"
 #include "server/core/batch/views.h"
 #include "server/objects/traffic_counter.h"
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "server/api/long_poll.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 

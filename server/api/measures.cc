@@ -6,13 +6,13 @@
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/api/compaction.h"
 #include "server/api/read_budget.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/group/group_lag.h"
 #include "server/broker/keys/partition_keys.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/partition/visible_lag.h"
-#include "server/broker/routing.h"
-#include "server/broker/session.h"
+#include "server/broker/log/visible_lag.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 namespace {

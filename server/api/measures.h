@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "server/api/admission.h"
-#include "server/broker/loop_counters.h"
-#include "server/broker/node.h"
-#include "server/broker/topic_counters.h"
+#include "server/broker/loop/loop_counters.h"
+#include "server/broker/loop/node.h"
+#include "server/broker/loop/topic_counters.h"
 #include "server/core/metadata/image.h"
 #include "server/core/transaction/transaction_table.h"
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "protocol/base/limits.h"
-#include "server/broker/over_mains.h"
-#include "server/broker/session.h"
+#include "server/broker/calls/over_mains.h"
+#include "server/broker/session/session.h"
 #include "server/metadata/image_backup.h"
 
 namespace andyx::server {

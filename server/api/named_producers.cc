@@ -7,8 +7,8 @@
 #include "protocol/base/try_done.h"
 #include "server/api/released_calls.h"
 #include "server/broker/calls/ask.h"
-#include "server/broker/over_mains.h"
-#include "server/broker/session.h"
+#include "server/broker/calls/over_mains.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 namespace {

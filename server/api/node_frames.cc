@@ -2,8 +2,8 @@
 #include "protocol/frame/abilities.h"
 #include "server/api/released_calls.h"
 #include "server/broker/activity/activity_survey.h"
+#include "server/broker/calls/over_mains.h"
 #include "server/broker/calls/shared_call.h"
-#include "server/broker/over_mains.h"
 
 namespace andyx::server {
 namespace {

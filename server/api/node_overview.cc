@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "server/broker/routing.h"
-#include "server/broker/session.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "server/api/admission.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {

@@ -5,9 +5,9 @@
 #include <cstdlib>
 
 #include "server/backup/backups.h"
-#include "server/broker/access.h"
-#include "server/broker/node.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/node.h"
+#include "server/broker/session/access.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 

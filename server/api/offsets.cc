@@ -6,9 +6,9 @@
 #include <memory>
 #include <utility>
 
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/time_lookup.h"
-#include "server/broker/routing.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/log/time_lookup.h"
+#include "server/broker/loop/log_ids.h"
 #include "server/core/metadata/protection.h"
 
 namespace andyx::server {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "server/api/admission.h"
-#include "server/broker/partition/read_request.h"
+#include "server/broker/log/read_request.h"
 #include "server/core/batch/views.h"
 #include "server/core/partition/producer_table.h"
 #include "server/core/replication/epoch_table.h"

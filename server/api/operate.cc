@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "server/base/log.h"
-#include "server/broker/follow.h"
+#include "server/broker/calls/follow.h"
 #include "server/core/cluster/cluster_status.h"
 #include "server/core/metadata/cluster_scope.h"
 

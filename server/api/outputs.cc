@@ -8,10 +8,10 @@
 #include "protocol/base/try.h"
 #include "protocol/base/try_done.h"
 #include "server/api/append.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/waiting_memory.h"
 #include "server/broker/schemas/loop_schemas.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/protection.h"
 

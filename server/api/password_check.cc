@@ -9,8 +9,8 @@
 #include "protocol/auth/scram.h"
 #include "protocol/text/encodings.h"
 #include "server/api/password_hasher.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <string_view>
 
-#include "server/broker/authentication.h"
+#include "server/broker/session/authentication.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {

@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "server/api/released_calls.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/keys/partition_keys.h"
-#include "server/broker/replication/replication_control.h"
-#include "server/broker/routing.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/replication_control.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/apply_commands.h"
 
 namespace andyx::server {

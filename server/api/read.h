@@ -5,7 +5,7 @@
 
 #include "server/api/admission.h"
 #include "server/broker/keys/key_read.h"
-#include "server/broker/partition/read_request.h"
+#include "server/broker/log/read_request.h"
 
 namespace andyx::server {
 

@@ -9,9 +9,9 @@
 #include "protocol/batch/partitioner.h"
 #include "protocol/text/numbers.h"
 #include "server/api/released_calls.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/routing.h"
 #include "server/core/base/redrive_producer.h"
 
 namespace andyx::server {

@@ -7,12 +7,12 @@
 #include <string>
 #include <utility>
 #include <vector>
-#include "server/broker/core_loop.h"
-#include "server/broker/follow.h"
+#include "server/broker/calls/follow.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/connection_memory.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/schemas/loop_schemas.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/core/base/tenant_ledger.h"
 #include "server/registry/request.h"
 

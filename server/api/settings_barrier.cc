@@ -10,8 +10,8 @@
 
 #include "protocol/base/count_text.h"
 #include "server/broker/calls/ask.h"
+#include "server/broker/calls/over_mains.h"
 #include "server/broker/calls/shared_call.h"
-#include "server/broker/over_mains.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/protection.h"
 

@@ -6,8 +6,8 @@
 
 #include "server/api/share_groups.h"
 #include "server/base/log.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/routing.h"
 #include "server/core/metadata/share_subscription.h"
 
 namespace andyx::server {

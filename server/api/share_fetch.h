@@ -18,7 +18,7 @@
 
 #include "protocol/net/loop.h"
 #include "server/api/admission.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/broker/subscription/acquisition.h"
 #include "server/core/group/group_settings.h"
 #include "server/core/subscription/stream_key.h"

@@ -1,7 +1,7 @@
 // Defines the calls of released_calls.h that concern subscriptions, dead letters and Kafka groups.
 #include "server/api/released_calls.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/over_mains.h"
+#include "server/broker/calls/over_mains.h"
 
 namespace andyx::server {
 namespace {

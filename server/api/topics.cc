@@ -7,9 +7,9 @@
 #include "server/api/offsets.h"
 #include "server/api/released_calls.h"
 #include "server/broker/calls/ask_mains.h"
-#include "server/broker/follow.h"
+#include "server/broker/calls/follow.h"
 #include "server/broker/keys/partition_keys.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/metadata/protection.h"
 

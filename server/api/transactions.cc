@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
-#include "server/broker/transaction/markers.h"
+#include "server/broker/calls/markers.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 namespace {

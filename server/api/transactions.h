@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "server/api/admission.h"
-#include "server/broker/transaction/transaction_calls.h"
+#include "server/broker/calls/transaction_calls.h"
 
 namespace andyx::server {
 

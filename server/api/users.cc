@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "server/api/delegation.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/dead_letter_access.h"
-#include "server/broker/follow.h"
-#include "server/broker/session.h"
+#include "server/broker/calls/follow.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/dead_letter_access.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/name_owners.h"
 
 namespace andyx::server {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "server/app/node_storage.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 
 namespace andyx::server {
 

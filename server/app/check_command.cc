@@ -16,7 +16,7 @@
 #include "server/app/stopped_node.h"
 #include "server/app/temporary_directory.h"
 #include "server/broker/disks/disk_set.h"
-#include "server/broker/partition/log_source.h"
+#include "server/broker/source/log_source.h"
 #include "storage/rocksdb_shard.h"
 #include "storage/shadow_directory.h"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "server/app/raft_directory.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/cluster/introductions.h"
 #include "server/cluster/membership.h"
 #include "server/native/starting_door.h"

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "protocol/net/loop.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/broker/replication/node_replication.h"
 #include "server/cluster/clock_watch.h"
 #include "server/cluster/cluster_controller.h"

@@ -5,7 +5,7 @@
 #include <unordered_set>
 
 #include "server/base/log.h"
-#include "server/broker/partition/log_ids.h"
+#include "server/broker/loop/log_ids.h"
 #include "server/core/metadata/lineage.h"
 #include "server/runtime/durable_rows.h"
 

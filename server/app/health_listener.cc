@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "server/base/log.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/http/listener/lured.h"
 #include "server/http/listener/request_parser.h"
 #include "server/http/routes.h"

@@ -7,7 +7,7 @@
 
 #include "protocol/net/threads.h"
 #include "server/app/health_listener.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/http/gateway.h"
 
 namespace andyx::server {

@@ -17,12 +17,12 @@
 #include "server/app/applied_metadata.h"
 #include "server/base/log.h"
 #include "server/broker/disks/disk_reports.h"
-#include "server/broker/partition/abort_index.h"
-#include "server/broker/partition/due_rows.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/log_owner.h"
-#include "server/broker/partition/partition_rows.h"
-#include "server/broker/partition/producer_snapshot.h"
+#include "server/broker/log/abort_index.h"
+#include "server/broker/log/due_rows.h"
+#include "server/broker/log/partition_rows.h"
+#include "server/broker/log/producer_snapshot.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/source/log_owner.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {

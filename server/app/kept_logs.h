@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "server/broker/partition/log_ids.h"
+#include "server/broker/loop/log_ids.h"
 #include "server/core/metadata/image.h"
 #include "storage/storage_shard.h"
 

@@ -10,7 +10,7 @@
 #include "server/app/applied_metadata.h"
 #include "server/app/held_metadata.h"
 #include "server/broker/disks/disk_set.h"
-#include "server/broker/partition/log_ids.h"
+#include "server/broker/loop/log_ids.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/content_hash.h"
 #include "server/core/metadata/metadata_peer.h"

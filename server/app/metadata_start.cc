@@ -13,7 +13,7 @@
 #include "server/app/metadata_group.h"
 #include "server/base/log.h"
 #include "server/base/memory_limit.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/core/metadata/command.h"
 #include "server/core/metadata/metadata_peer.h"
 #include "server/metadata/recovered_image.h"

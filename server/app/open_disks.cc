@@ -16,8 +16,8 @@
 #include "server/broker/disks/isolated_shard.h"
 #include "server/broker/disks/replica_data.h"
 #include "server/broker/disks/routing_shard.h"
-#include "server/broker/node.h"
-#include "server/broker/partition/due_rows.h"
+#include "server/broker/log/due_rows.h"
+#include "server/broker/loop/node.h"
 #include "server/runtime/durable_rows.h"
 
 namespace andyx::server {

@@ -9,7 +9,7 @@
 
 #include "server/app/cluster_entry.h"
 #include "server/app/cluster_parts.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 
 namespace andyx::server {
 

@@ -18,8 +18,8 @@
 #include "server/app/registration.h"
 #include "server/app/storage_watch.h"
 #include "server/app/stray_guard.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/node.h"
 #include "storage/rocksdb_shard.h"
 
 namespace andyx::server {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "server/base/log.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 
 namespace andyx::server {
 namespace {

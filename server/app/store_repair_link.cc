@@ -6,7 +6,7 @@
 #include "protocol/base/try.h"
 #include "server/app/cluster_entry.h"
 #include "server/app/manual_repair.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/cluster/introductions.h"
 #include "server/cluster/prober.h"
 #include "server/core/metadata/content_hash.h"

@@ -10,7 +10,7 @@
 #include "server/app/manual_repair.h"
 #include "server/app/store_repair_link.h"
 #include "server/base/log.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/cluster/introductions.h"
 #include "server/stores/open_store.h"
 #include "server/stores/store_metadata_log.h"

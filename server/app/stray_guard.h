@@ -9,7 +9,7 @@
 #include <memory>
 #include <string>
 
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/core/cluster/introduction.h"
 
 namespace andyx::server {

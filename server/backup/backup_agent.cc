@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 #include "protocol/base/try.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/calls/over_mains.h"
 #include "server/broker/group/group_coordinator.h"
-#include "server/broker/over_mains.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 

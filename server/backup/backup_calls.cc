@@ -11,7 +11,7 @@
 #include "server/backup/chunk_rebuild.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/shared_call.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/backup/object_encoding.h"
 
 namespace andyx::server {

@@ -15,7 +15,7 @@
 #include "server/backup/backup_verifier.h"
 #include "server/base/log.h"
 #include "server/broker/calls/ask.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 
 namespace andyx::server {
 namespace {

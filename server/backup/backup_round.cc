@@ -9,7 +9,7 @@
 #include <vector>
 #include "protocol/base/try.h"
 #include "protocol/net/threads.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 
 namespace andyx::server {
 

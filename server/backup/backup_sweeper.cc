@@ -11,7 +11,7 @@
 #include "server/backup/catalog.h"
 #include "server/backup/sweep.h"
 #include "server/base/log.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/core/metadata/backup_records.h"
 #include "server/objects/patient_store.h"
 

@@ -14,7 +14,7 @@
 #include "server/backup/catalog.h"
 #include "server/backup/stored_chunks.h"
 #include "server/base/log.h"
-#include "server/broker/tiering/remote_log.h"
+#include "server/broker/source/remote_log.h"
 #include "server/core/backup/object_encoding.h"
 
 namespace andyx::server {

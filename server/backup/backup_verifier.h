@@ -25,7 +25,7 @@
 #include <string>
 #include "server/backup/object_check.h"
 #include "server/backup/stored_backup.h"
-#include "server/broker/tiering/remote_storage.h"
+#include "server/broker/source/remote_storage.h"
 #include "server/core/backup/backup_messages.h"
 #include "server/objects/patient_store.h"
 

@@ -4,7 +4,7 @@
 #include "server/backup/backup_agent.h"
 #include "server/backup/backup_controller.h"
 #include "server/backup/topic_restore.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 
 namespace andyx::server {
 

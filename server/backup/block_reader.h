@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <span>
 #include <vector>
-#include "server/broker/partition/log_source.h"
+#include "server/broker/source/log_source.h"
 #include "server/core/backup/chunk_index.h"
 
 namespace andyx::server {

@@ -10,7 +10,7 @@
 #include "protocol/base/try.h"
 #include "protocol/net/loop.h"
 #include "server/backup/downloads.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/source/stored_objects.h"
 #include "server/core/metadata/setting_keys.h"
 #include "server/metadata/image_backup.h"
 

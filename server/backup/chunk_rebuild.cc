@@ -11,11 +11,11 @@
 #include "server/backup/log_upload.h"
 #include "server/backup/object_check.h"
 #include "server/backup/upload_queue.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/tiering/remote_storage.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/replica/partition.h"
+#include "server/broker/source/remote_storage.h"
+#include "server/broker/source/stored_objects.h"
 
 namespace andyx::server {
 namespace {

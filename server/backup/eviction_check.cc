@@ -7,8 +7,8 @@
 #include "server/backup/chunk_rebuild.h"
 #include "server/backup/object_check.h"
 #include "server/base/log.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/source/stored_objects.h"
 #include "server/objects/patient_store.h"
 
 namespace andyx::server {

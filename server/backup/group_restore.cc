@@ -4,8 +4,8 @@
 #include <string>
 #include "protocol/base/try.h"
 #include "server/backup/log_writer.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/log_source.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/source/log_source.h"
 #include "server/core/backup/object_encoding.h"
 #include "server/core/group/group_journal.h"
 #include "server/core/partition/state_keys.h"

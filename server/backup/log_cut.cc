@@ -1,7 +1,7 @@
 #include "server/backup/log_cut.h"
 
 #include <algorithm>
-#include "server/broker/partition/partition.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 

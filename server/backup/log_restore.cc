@@ -15,7 +15,7 @@
 #include "protocol/batch/checksum.h"
 #include "server/backup/log_writer.h"
 #include "server/backup/object_check.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/source/stored_objects.h"
 
 namespace andyx::server {
 namespace {

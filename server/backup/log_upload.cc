@@ -14,10 +14,10 @@
 #include "protocol/net/environment.h"
 #include "server/backup/object_check.h"
 #include "server/base/log.h"
-#include "server/broker/partition/abort_index.h"
-#include "server/broker/partition/log_ids.h"
+#include "server/broker/log/abort_index.h"
+#include "server/broker/loop/log_ids.h"
 #include "server/broker/replication/replicated_log.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/source/stored_objects.h"
 #include "server/core/backup/object_encoding.h"
 #include "server/core/batch/batch_editor.h"
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include "server/backup/catalog.h"
 #include "server/backup/eviction_check.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 
 namespace andyx::server {
 namespace {

@@ -11,7 +11,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "protocol/batch/checksum.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/source/stored_objects.h"
 #include "server/core/backup/object_encoding.h"
 #include "server/metadata/image_backup.h"
 

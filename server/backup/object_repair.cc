@@ -8,8 +8,8 @@
 #include "server/backup/backup_calls.h"
 #include "server/backup/job_patience.h"
 #include "server/base/log.h"
-#include "server/broker/node.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/loop/node.h"
+#include "server/broker/source/stored_objects.h"
 #include "server/core/metadata/backup_records.h"
 
 namespace andyx::server {

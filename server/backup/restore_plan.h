@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 #include "server/backup/downloads.h"
-#include "server/broker/partition/log_owner.h"
+#include "server/broker/source/log_owner.h"
 #include "server/core/backup/manifest.h"
 
 namespace andyx::server {

@@ -11,9 +11,9 @@
 #include "server/backup/catalog.h"
 #include "server/backup/opened_backup.h"
 #include "server/base/log.h"
-#include "server/broker/node.h"
-#include "server/broker/tiering/remote_storage.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/loop/node.h"
+#include "server/broker/source/remote_storage.h"
+#include "server/broker/source/stored_objects.h"
 #include "server/core/metadata/backup_records.h"
 #include "server/core/metadata/setting_keys.h"
 

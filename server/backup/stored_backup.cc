@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 #include "server/backup/object_check.h"
-#include "server/broker/tiering/remote_log.h"
+#include "server/broker/source/remote_log.h"
 #include "server/metadata/image_backup.h"
 
 namespace andyx::server {

@@ -5,7 +5,7 @@
 
 #include <memory>
 #include <vector>
-#include "server/broker/tiering/chunk_cache.h"
+#include "server/broker/source/chunk_cache.h"
 #include "server/core/backup/manifest.h"
 #include "server/core/metadata/image.h"
 

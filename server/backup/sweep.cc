@@ -8,8 +8,8 @@
 #include "protocol/base/try.h"
 #include "server/backup/downloads.h"
 #include "server/base/log.h"
-#include "server/broker/tiering/remote_log.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/source/remote_log.h"
+#include "server/broker/source/stored_objects.h"
 
 namespace andyx::server {
 

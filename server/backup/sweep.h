@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 #include "server/backup/backup_expiry.h"
-#include "server/broker/tiering/chunk_cache.h"
+#include "server/broker/source/chunk_cache.h"
 
 namespace andyx::server {
 

@@ -9,7 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
-#include "server/broker/tiering/remote_storage.h"
+#include "server/broker/source/remote_storage.h"
 #include "server/core/backup/backup_messages.h"
 #include "server/core/metadata/command.h"
 #include "storage/storage_shard.h"

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 #include "server/backup/bundle_encoder.h"
-#include "server/broker/tiering/remote_storage.h"
+#include "server/broker/source/remote_storage.h"
 #include "server/core/backup/manifest.h"
 
 namespace andyx::server {

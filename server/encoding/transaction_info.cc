@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "server/api/transactions.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/encoding/descriptions.h"
 
 namespace andyx::server {

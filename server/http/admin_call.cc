@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "server/broker/authentication.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/authentication.h"
 
 namespace andyx::server::http {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "clients/cpp/src/inner_client.h"
 #include "clients/text/choices.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/http/messages/taken_messages.h"
 #include "server/http/messages/topic_tail.h"
 

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "andyx/client.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/http/http_memory.h"
 #include "server/http/message.h"
 #include "server/http/messages/search_governor.h"

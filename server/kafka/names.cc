@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "protocol/text/encodings.h"
-#include "server/broker/access.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/access.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server::kafka {
 namespace {

@@ -1,6 +1,6 @@
 // Kafka ACLs: create, delete and list.
 #include "server/api/acls.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"

@@ -1,5 +1,5 @@
 // Who speaks on a connection.
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

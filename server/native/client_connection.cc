@@ -8,7 +8,7 @@
 #include "protocol/frame/foreign_protocol.h"
 #include "protocol/frame/frame_verify.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/native/handlers.h"
 #include "server/native/native_door.h"
 #include "server/native/requests.h"

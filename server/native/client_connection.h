@@ -16,7 +16,7 @@
 #include "protocol/link/frame_connection.h"
 #include "server/base/memory_budget.h"
 #include "server/broker/memory/connection_memory.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/native/pushed_frames.h"
 #include "server/native/relay.h"
 #include "server/native/reply.h"

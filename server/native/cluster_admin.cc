@@ -1,6 +1,6 @@
 // What an operator changes about the cluster. Each is a wish to the controller, from any node.
 #include "server/api/operate.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

@@ -1,7 +1,7 @@
 // What an operator asks about the cluster.
 #include "server/api/cluster_overview.h"
-#include "server/broker/over_mains.h"
-#include "server/broker/session.h"
+#include "server/broker/calls/over_mains.h"
+#include "server/broker/session/session.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 

@@ -2,7 +2,7 @@
 #include "server/api/consume.h"
 
 #include "protocol/base/key_limits.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/native/handlers.h"
 

@@ -4,7 +4,7 @@
 #include "protocol/frame/abilities.h"
 #include "protocol/frame/protocol_version.h"
 #include "protocol/net/certified.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/cluster/clock_watch.h"
 #include "server/native/client_connection.h"
 #include "server/native/handlers.h"

@@ -1,7 +1,7 @@
 // Tenants, products, components, and the settings and retention of every level.
 #include "server/api/levels.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"

@@ -2,8 +2,8 @@
 
 #include "server/api/append.h"
 #include "server/api/topics.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/encoding/topic_info.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"

@@ -1,6 +1,6 @@
 // A node lives, and says how it is.
 #include "server/api/cluster_requests.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

@@ -1,8 +1,8 @@
 // A node that starts asks to be taken in. Any node may be asked: its controller passes the
 // registration on to where the metadata is led.
 #include "server/api/cluster_requests.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/cluster/introductions.h"
 #include "server/cluster/membership.h"
 #include "server/core/metadata/lineage.h"

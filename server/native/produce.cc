@@ -2,7 +2,7 @@
 #include "protocol/batch/expiry_mark.h"
 #include "server/api/append.h"
 #include "server/api/named_producers.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/core/partition/producer_table.h"
 #include "server/native/handlers.h"
 

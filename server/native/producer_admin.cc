@@ -1,6 +1,6 @@
 // Named producers: create, delete, list.
 #include "server/api/named_producers.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"
 

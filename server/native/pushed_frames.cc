@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "frame_generated.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/native/client_connection.h"
 #include "server/native/native_door.h"
 #include "server/native/reply.h"

@@ -11,7 +11,7 @@
 #include "protocol/frame/frame_writer.h"
 #include "protocol/frame/protocol_version.h"
 #include "server/broker/replication/pull_sessions.h"
-#include "server/broker/session_events.h"
+#include "server/broker/session/session_events.h"
 
 namespace andyx::server {
 

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/core/batch/views.h"
 #include "server/native/handlers.h"
 #include "server/native/pushed_frames.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "server/api/cluster_requests.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/native/handlers.h"
 #include "server/native/pushed_frames.h"
 

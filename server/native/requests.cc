@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "protocol/batch/batch_reader.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

@@ -9,7 +9,7 @@
 #include "protocol/frame/protocol_version.h"
 #include "protocol/link/frame_connection.h"
 #include "protocol/net/certified.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/cluster/clock_watch.h"
 #include "server/cluster/introductions.h"
 #include "server/native/reply.h"

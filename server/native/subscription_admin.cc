@@ -1,6 +1,6 @@
 // Subscriptions: create, alter, reset, delete, list, describe.
 #include "server/api/subscriptions.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"

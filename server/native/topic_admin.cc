@@ -1,8 +1,8 @@
 // Topics: create, alter, purge, delete, list, describe; and cancelling a message.
 #include "server/api/cancel.h"
 #include "server/api/topics.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 

@@ -1,8 +1,8 @@
 // Users and tokens: create, alter, delete, list.
 #include "server/api/acls.h"
 #include "server/api/users.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"

@@ -1,7 +1,7 @@
 # Debian's RocksDB is not instrumented for TSan: the memory twin serves there.
 rocksdb_tests = []
 if get_option('b_sanitize') != 'thread'
-  rocksdb_tests = files('app/applied_metadata_test.cc', 'broker/partition/due_restart_test.cc', 'app/metadata_start_test.cc')
+  rocksdb_tests = files('app/applied_metadata_test.cc', 'broker/subscription/due_restart_test.cc', 'app/metadata_start_test.cc')
 endif
 
 server_test_sources = files(
@@ -10,11 +10,11 @@ server_test_sources = files(
   'native/relay_route_test.cc',
   'core/subscription/coordinator_core_random_test.cc',
   'core/subscription/coordinator_core_test.cc',
-  'broker/allowance_test.cc',
+  'broker/loop/allowance_test.cc',
   'broker/memory/memory_gate_test.cc',
   'broker/memory/write_window_test.cc',
-  'broker/partition/due_index_test.cc',
-  'broker/subscription/filter_pace_test.cc',
+  'broker/subscription/due_index_test.cc',
+  'broker/loop/filter_pace_test.cc',
   'core/partition/due_summary_test.cc',
   'core/partition/dedup_window_test.cc',
   'core/partition/lost_messages_test.cc',
@@ -37,14 +37,14 @@ server_test_sources = files(
   'stores/repairing_store_test.cc',
   'metadata/metadata_snapshot_test.cc',
   'metadata/metadata_bytes_test.cc',
-  'broker/partition/abort_index_test.cc',
+  'broker/log/abort_index_test.cc',
   'core/partition/participant_test.cc',
   'core/partition/partition_core_test.cc',
-  'broker/partition/partition_damage_test.cc',
-  'broker/partition/partition_retention_test.cc',
-  'broker/partition/produce_queue_test.cc',
-  'broker/partition/producer_fence_test.cc',
-  'broker/partition/producer_places_test.cc',
+  'broker/replica/partition_damage_test.cc',
+  'broker/replica/partition_retention_test.cc',
+  'broker/log/produce_queue_test.cc',
+  'broker/log/producer_fence_test.cc',
+  'broker/session/producer_places_test.cc',
   'core/partition/producer_table_test.cc',
   'metadata/proposal_relay_test.cc',
   'metadata/raft_controllers_test.cc',
@@ -55,8 +55,8 @@ server_test_sources = files(
   'broker/schemas/tenant_lanes_test.cc',
   'registry/schema_cache_test.cc',
   'runtime/deadlines_test.cc',
-  'broker/partition/bounded_recovery_test.cc',
-  'broker/partition/log_reads_test.cc',
+  'broker/log/bounded_recovery_test.cc',
+  'broker/log/log_reads_test.cc',
   'core/partition/producer_deltas_test.cc',
   'runtime/read_pool_test.cc',
   'runtime/write_queue_test.cc',
@@ -191,7 +191,7 @@ node_suites = {
   'backup': ['backup/remote_log_test.cc', 'backup/upload_failures_test.cc'],
   'disks': ['broker/disks/isolated_shard_test.cc', 'broker/disks/restore_queue_test.cc'],
   'kafka-batch': [
-    'broker/partition/time_lookup_test.cc',
+    'broker/log/time_lookup_test.cc',
     'core/batch/batch_editor_test.cc',
     'core/batch/kafka_batch_test.cc',
     'core/batch/views_test.cc',
@@ -206,7 +206,7 @@ node_suites = {
     'cluster/remote_metadata_log_test.cc',
     '../net/names_shim.cc',
   ],
-  'mains': ['api/applied_deletions_test.cc', 'api/released_frames_test.cc', 'broker/mains_test.cc'],
+  'mains': ['api/applied_deletions_test.cc', 'api/released_frames_test.cc', 'broker/loop/mains_test.cc'],
 }
 node_sources = []
 foreach name, sources : node_suites
@@ -237,8 +237,8 @@ scripted_suites = {
     'broker/replication/two_nodes_test.cc',
   ],
   'replicated-partition': [
-    'broker/partition/deferred_opens_test.cc',
-    'broker/replication/healing_test.cc',
+    'broker/loop/deferred_opens_test.cc',
+    'broker/replica/healing_test.cc',
     'broker/replication/kafka_replication_test.cc',
     'broker/replication/replicated_partition_test.cc',
   ],

@@ -42,7 +42,7 @@ class FloorsTest(unittest.TestCase):
 
     def test_node_cannot_grow(self) -> None:
         def node_with(members: int) -> dict[str, str]:
-            return {"server/broker/node.h": "\nstruct Node {" + "\n  std::map<int, int> a{1, 2};" * members + "\n};"}
+            return {"server/broker/loop/node.h": "\nstruct Node {" + "\n  std::map<int, int> a{1, 2};" * members + "\n};"}
 
         self.check(rejected={}, accepted=node_with(58))
         self.check(rejected=node_with(59), accepted={})

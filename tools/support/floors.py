@@ -69,7 +69,7 @@ MIRROR = ["tools/mirror", "tools/mirror/source", "tools/mirror/core", "server/ka
 # These are siblings: none includes another, whatever their order above.
 FRONTENDS = ("server/native/", "server/kafka/", "server/http/")
 # These folders and server/broker call each other, so they form one layer.
-BROKER_PARTS = ["server/broker/activity", "server/broker/calls", "server/broker/compaction", "server/broker/disks", "server/broker/group", "server/broker/keys", "server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/schemas", "server/broker/subscription", "server/broker/tiering", "server/broker/transaction"]
+BROKER_PARTS = ["server/broker/activity", "server/broker/assembly", "server/broker/calls", "server/broker/compaction", "server/broker/disks", "server/broker/group", "server/broker/keys", "server/broker/log", "server/broker/loop", "server/broker/memory", "server/broker/replica", "server/broker/replication", "server/broker/schemas", "server/broker/session", "server/broker/source", "server/broker/subscription", "server/broker/tiering"]
 STORAGE_PARTS = ["storage/index", "storage/space"]  # likewise, with storage
 HTTP_PARTS = ["server/http/admin", "server/http/listener", "server/http/messages", "server/http/status"]
 FORMAT_PARTS = ["protocol/formats/avro", "protocol/formats/json_schema", "protocol/formats/protobuf"]
@@ -81,12 +81,12 @@ EMBEDDED_CLIENT_USERS = ["dead_letters", "fetch", "gateway", "key_reads", "key_w
 EMBEDDED_CLIENT = re.compile(r'\b(InnerClient|Caller|client::(Client|Admin|Producer|Consumer))\b|\bby_(\w+_)?client<')
 
 # The server reads logs only through LogSource. A shard is recognized by its name, or by a declaration in the file.
-LOG_SOURCE = "server/broker/partition/log_source.h"
+LOG_SOURCE = "server/broker/source/log_source.h"
 LOG_READS = "read|read_in_background|find_time|producer_times|find_size|bytes_from|bytes_below"
 SHARD_DECLARATION = re.compile(r"\bStorageShard[>&*]+ (\w+)|\bauto[&*] (\w+) = [^;,]*\bshard;")
 
 # A new feature owns its state. Lower this number when a member leaves, and never raise it.
-NODE_HEADER = "server/broker/node.h"
+NODE_HEADER = "server/broker/loop/node.h"
 MAX_NODE_MEMBERS = 58
 
 INCLUDE = re.compile(r'^\s*#\s*include "([^"]+)"', re.MULTILINE)

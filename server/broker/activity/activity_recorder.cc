@@ -4,10 +4,10 @@
 #include <set>
 
 #include "server/base/memory_limit.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/group/group_lag.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/partition/visible_lag.h"
+#include "server/broker/log/visible_lag.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {

@@ -8,11 +8,11 @@
 
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/broker/activity/activity_recorder.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/group/group_lag.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/partition/visible_lag.h"
-#include "server/broker/routing.h"
+#include "server/broker/log/visible_lag.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "server/broker/calls/ask.h"
-#include "server/broker/mains.h"
+#include "server/broker/loop/mains.h"
 
 namespace andyx::server {
 

@@ -7,8 +7,8 @@
 
 #include "protocol/base/try.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/mains.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/mains.h"
+#include "server/broker/loop/node.h"
 #include "server/cluster/node_links.h"
 #include "server/core/metadata/apply_commands.h"
 

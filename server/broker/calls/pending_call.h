@@ -8,7 +8,7 @@
 
 #include "protocol/base/ids.h"
 #include "server/broker/calls/call_type.h"
-#include "server/broker/loop_context.h"
+#include "server/broker/loop/loop_context.h"
 
 namespace andyx::server {
 

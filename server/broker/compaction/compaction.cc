@@ -7,12 +7,12 @@
 
 #include "frame_generated.h"
 #include "server/base/log.h"
+#include "server/broker/calls/over_mains.h"
 #include "server/broker/compaction/cleaner.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/keys/partition_keys.h"
-#include "server/broker/over_mains.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "protocol/base/try.h"
-#include "server/broker/partition/abort_index.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/log_source.h"
+#include "server/broker/log/abort_index.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/source/log_source.h"
 
 namespace andyx::server {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "protocol/base/try.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 
 namespace andyx::server {
 namespace {

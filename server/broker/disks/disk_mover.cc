@@ -8,9 +8,9 @@
 
 #include "protocol/base/try.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/disks/disk_reports.h"
 #include "server/broker/disks/replica_data.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/metadata/controller.h"
 #include "server/runtime/durable_rows.h"

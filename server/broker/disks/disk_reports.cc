@@ -9,7 +9,7 @@
 
 #include "protocol/base/count_text.h"
 #include "server/broker/disks/disk_commands.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/metadata/controller.h"
 
 namespace andyx::server {

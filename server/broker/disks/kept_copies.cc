@@ -8,7 +8,7 @@
 #include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/broker/disks/replica_data.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {

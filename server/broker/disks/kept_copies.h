@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "server/broker/disks/disk_reports.h"
-#include "server/broker/partition/log_owner.h"
+#include "server/broker/source/log_owner.h"
 
 namespace andyx::server {
 

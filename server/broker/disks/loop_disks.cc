@@ -5,12 +5,12 @@
 #include <limits>
 
 #include "protocol/base/try.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/disks/disk_reports.h"
 #include "server/broker/disks/disk_set.h"
 #include "server/broker/disks/isolated_shard.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/replica/partition.h"
 #include "server/metadata/controller.h"
 
 namespace andyx::server {

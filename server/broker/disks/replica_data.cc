@@ -6,8 +6,8 @@
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
 #include "protocol/net/threads.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/log_source.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/source/log_source.h"
 #include "server/core/partition/state_keys.h"
 #include "server/runtime/durable_rows.h"
 

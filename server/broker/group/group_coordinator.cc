@@ -9,11 +9,11 @@
 #include "protocol/batch/batch_builder.h"
 #include "protocol/net/environment.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/calls/markers.h"
+#include "server/broker/calls/transaction_calls.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/transaction/markers.h"
-#include "server/broker/transaction/transaction_calls.h"
+#include "server/broker/replica/partition.h"
 #include "server/core/metadata/deleted_topics.h"
 
 namespace andyx::server {

@@ -4,10 +4,10 @@
 #include <cstdlib>
 
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/image_catalog.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {

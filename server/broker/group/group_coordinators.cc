@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "server/broker/follow.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/calls/follow.h"
 #include "server/broker/group/group_coordinator.h"
-#include "server/broker/routing.h"
 
 namespace andyx::server {
 namespace {

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "protocol/batch/batch_reader.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/group/group_positions.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/partition/visible_lag.h"
+#include "server/broker/log/visible_lag.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {

@@ -10,8 +10,8 @@
 #include "protocol/base/kafka_group_name.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/group/group_coordinator.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/metadata/share_subscription.h"
 
 namespace andyx::server {

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "server/broker/core_loop.h"
 #include "server/broker/group/group_listing.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
 
 namespace andyx::server {

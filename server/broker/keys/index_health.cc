@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/broker/core_loop.h"
 #include "server/broker/keys/key_indexer.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 

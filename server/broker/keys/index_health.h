@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "server/broker/replication/replication_control.h"
+#include "server/broker/loop/replication_control.h"
 
 namespace andyx::server {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "protocol/base/try.h"
-#include "server/broker/partition/abort_index.h"
-#include "server/broker/partition/log_ids.h"
+#include "server/broker/log/abort_index.h"
+#include "server/broker/loop/log_ids.h"
 
 namespace andyx::server {
 namespace {

@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <optional>
 
-#include "server/broker/partition/log_source.h"
+#include "server/broker/source/log_source.h"
 #include "server/core/keys/key_tail.h"
 
 namespace andyx::server {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "server/broker/memory/memory_gate.h"
-#include "server/broker/partition/log_source.h"
+#include "server/broker/source/log_source.h"
 #include "storage/key_index.h"
 
 namespace andyx::server {

@@ -6,9 +6,9 @@
 
 #include "protocol/net/environment.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/keys/partition_keys.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 #include "storage/background_budget.h"
 
 namespace andyx::server {

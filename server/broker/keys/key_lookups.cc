@@ -8,11 +8,11 @@
 
 #include "protocol/base/key_limits.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/keys/partition_keys.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/log_ids.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/replica/partition.h"
 #include "server/core/keys/key_rules.h"
 
 namespace andyx::server {

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "protocol/base/try.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/waiting_memory.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {

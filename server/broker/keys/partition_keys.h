@@ -13,7 +13,7 @@
 #include "server/broker/keys/index_health.h"
 #include "server/broker/keys/key_lookups.h"
 #include "server/broker/keys/key_read.h"
-#include "server/broker/partition/append_request.h"
+#include "server/broker/log/append_request.h"
 
 namespace andyx::server {
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server {
 namespace {

@@ -9,7 +9,7 @@
 #include "protocol/batch/scratch_buffer.h"
 #include "server/base/log.h"
 #include "server/base/memory_limit.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/connection_memory.h"
 
 namespace andyx::server {

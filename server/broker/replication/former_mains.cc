@@ -1,6 +1,6 @@
 #include "server/broker/replication/former_mains.h"
 
-#include "server/broker/over_mains.h"
+#include "server/broker/calls/over_mains.h"
 
 namespace andyx::server {
 namespace {

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "frame_generated.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/over_mains.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/calls/over_mains.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 #include "server/core/metadata/partition_replication.h"
 
 namespace andyx::server {

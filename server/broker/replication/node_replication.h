@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/replication/replication_control.h"
+#include "server/broker/loop/replication_control.h"
 #include "server/core/cluster/failure_timeout.h"
 #include "server/core/cluster/lease.h"
 #include "server/metadata/controller.h"

@@ -4,8 +4,8 @@
 
 #include "frame_generated.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 #include "server/runtime/frame_writer.h"
 
 namespace andyx::server {

@@ -6,8 +6,8 @@
 #include "frame_generated.h"
 #include "protocol/base/try.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 #include "server/broker/replication/replicated_log.h"
 #include "server/core/backup/object_encoding.h"
 

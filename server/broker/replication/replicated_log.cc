@@ -4,10 +4,10 @@
 #include <cassert>
 
 #include "protocol/base/try.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/log_source.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/replica/partition.h"
+#include "server/broker/source/log_source.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {

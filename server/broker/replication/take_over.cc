@@ -7,9 +7,9 @@
 #include "frame_generated.h"
 #include "protocol/batch/batch_reader.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/over_mains.h"
-#include "server/broker/replication/healing.h"
+#include "server/broker/calls/over_mains.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/healing.h"
 #include "server/broker/replication/replicated_log.h"
 
 namespace andyx::server {

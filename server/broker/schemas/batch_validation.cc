@@ -9,7 +9,7 @@
 #include <vector>
 #include "protocol/base/try.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/schemas/node_schemas.h"
 #include "server/core/batch/kafka_codecs.h"
 #include "server/core/batch/kafka_records.h"

@@ -12,7 +12,7 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include "server/broker/partition/append_request.h"
+#include "server/broker/log/append_request.h"
 #include "server/broker/schemas/tenant_lanes.h"
 #include "server/core/metadata/image.h"
 #include "server/runtime/done.h"

@@ -9,7 +9,7 @@
 #include <deque>
 #include <map>
 #include <string>
-#include "server/broker/subscription/filter_queue.h"
+#include "server/broker/loop/filter_queue.h"
 
 namespace andyx::server {
 

@@ -6,9 +6,9 @@
 
 #include "protocol/base/try.h"
 #include "protocol/base/try_done.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/routing.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/protection.h"
 

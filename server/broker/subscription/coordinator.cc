@@ -6,7 +6,7 @@
 #include "protocol/net/loop.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/metadata/subscription_rules.h"
 

@@ -9,10 +9,10 @@
 #include "protocol/base/expiry_header.h"
 #include "protocol/batch/batch_builder.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/follow.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/routing.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/calls/follow.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/internal_producer.h"
 
 namespace andyx::server {

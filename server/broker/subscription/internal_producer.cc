@@ -5,7 +5,7 @@
 
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/partition/producer_table.h"
 
 namespace andyx::server {

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/waiting_memory.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/internal_producer.h"
 
 namespace andyx::server {

@@ -7,9 +7,9 @@
 #include "server/base/log.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/shared_call.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/mains.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/mains.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {

@@ -19,8 +19,8 @@
 
 #include "protocol/batch/batch_reader.h"
 #include "server/base/memory_budget.h"
-#include "server/broker/partition/read_ahead.h"
-#include "server/broker/session_events.h"
+#include "server/broker/log/read_ahead.h"
+#include "server/broker/session/session_events.h"
 #include "server/broker/subscription/acquisition.h"
 #include "server/broker/subscription/dead_letters.h"
 #include "server/broker/subscription/stream_opened.h"

@@ -1,8 +1,8 @@
 // Deletes a temporary subscription that has had no consumer for its idle time. The main of the
 // coordinating partition measures that time in memory, so an outage does not count toward it.
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/subscription.h"
 
 namespace andyx::server {

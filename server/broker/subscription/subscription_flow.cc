@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/rate_limits.h"
 #include "server/broker/subscription/subscription.h"
 #include "server/core/batch/batch_editor.h"

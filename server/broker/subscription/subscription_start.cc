@@ -5,7 +5,7 @@
 #include "frame_generated.h"
 #include "protocol/base/try_done.h"
 #include "server/broker/calls/ask_mains.h"
-#include "server/broker/join_outcomes.h"
+#include "server/broker/loop/join_outcomes.h"
 
 namespace andyx::server {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/over_mains.h"
+#include "server/broker/calls/over_mains.h"
 #include "subscription_generated.h"
 
 namespace andyx::server {

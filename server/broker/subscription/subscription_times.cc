@@ -5,8 +5,8 @@
 
 #include "protocol/batch/byte_order.h"
 #include "protocol/batch/expiry_mark.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/subscription.h"
 #include "server/core/subscription/expiry.h"
 

@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 #include "protocol/batch/batch_reader.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/tiering/remote_storage.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
+#include "server/broker/source/remote_storage.h"
 
 namespace andyx::server {
 

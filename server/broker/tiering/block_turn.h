@@ -15,7 +15,7 @@
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
-#include "server/broker/tiering/fair_turns.h"
+#include "server/broker/source/fair_turns.h"
 
 namespace andyx::server {
 

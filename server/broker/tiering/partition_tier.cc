@@ -7,10 +7,10 @@
 #include <optional>
 #include <utility>
 #include "protocol/base/try.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/tiering/remote_storage.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/replica/partition.h"
+#include "server/broker/source/remote_storage.h"
 #include "server/core/backup/object_encoding.h"
 #include "server/core/metadata/backup_records.h"
 #include "server/core/partition/state_keys.h"

@@ -13,7 +13,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
-#include "server/broker/partition/log_source.h"
+#include "server/broker/source/log_source.h"
 #include "server/core/backup/manifest.h"
 #include "server/runtime/done.h"
 

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <memory>
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition_rows.h"
-#include "server/broker/tiering/remote_storage.h"
+#include "server/broker/log/partition_rows.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/source/remote_storage.h"
 #include "server/core/metadata/backup_records.h"
 #include "server/core/partition/state_keys.h"
 

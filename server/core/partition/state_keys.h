@@ -37,7 +37,7 @@ inline std::string lost_messages_key(PartitionId id) { return state_key('l', id)
 // This node has the only copy (server/broker/replication/sole_copy.h).
 inline std::string sole_copy_key(PartitionId id) { return state_key('o', id); }
 inline std::string cursor_snapshot_key(PartitionId id) { return state_key('s', id); }
-// The topic that all of this belongs to (server/broker/partition/log_owner.h).
+// The topic that all of this belongs to (server/broker/source/log_owner.h).
 inline std::string log_owner_key(PartitionId id) { return state_key('t', id); }
 
 // The messages that are only in the object store (server/broker/tiering/partition_tier.h).

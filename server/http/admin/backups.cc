@@ -9,7 +9,7 @@
 #include "clients/text/show_backup.h"
 #include "clients/text/show_text.h"
 #include "clients/text/time_text.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 

@@ -8,8 +8,8 @@
 #include <vector>
 #include "protocol/text/encodings.h"
 #include "server/api/schemas.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/page.h"

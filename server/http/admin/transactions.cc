@@ -3,7 +3,7 @@
 #include "clients/cpp/src/admin_values.h"
 #include "clients/text/show_text.h"
 #include "clients/text/show_transaction.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 

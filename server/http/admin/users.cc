@@ -14,7 +14,7 @@
 #include "clients/text/show_user.h"
 #include "protocol/base/limits.h"
 #include "server/api/acls.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/page.h"

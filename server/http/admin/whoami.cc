@@ -10,7 +10,7 @@
 #include "clients/text/show_text.h"
 #include "server/api/acls.h"
 #include "server/api/users.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"

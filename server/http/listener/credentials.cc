@@ -7,9 +7,9 @@
 
 #include "protocol/text/encodings.h"
 #include "server/api/password_check.h"
-#include "server/broker/authentication.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/authentication.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server::http {
 namespace {

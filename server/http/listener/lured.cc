@@ -6,8 +6,8 @@
 #include <array>
 #include <string>
 
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/http/listener/credentials.h"
 
 namespace andyx::server::http {

@@ -8,7 +8,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "protocol/formats/payload_encoder.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/broker/schemas/node_schemas.h"
 #include "server/http/gateway.h"
 

@@ -13,7 +13,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/text/encodings.h"
 #include "protocol/text/numbers.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/schemas/node_schemas.h"
 #include "server/http/input.h"
 #include "server/http/messages/live_messages.h"

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "andyx/message_batch.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/http/message.h"
 #include "server/registry/topic_schemas.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "clients/cpp/src/inner_client.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/http/input.h"
 #include "server/http/messages/fetch.h"
 #include "server/http/messages/preconditions.h"

@@ -8,7 +8,7 @@
 #include "clients/cpp/src/inner_client.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
-#include "server/broker/node.h"
+#include "server/broker/loop/node.h"
 #include "server/http/messages/publish.h"
 
 namespace andyx::server::http {

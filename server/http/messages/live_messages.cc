@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "clients/text/show_text.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/http/messages/topic_tail.h"
 
 namespace andyx::server::http {

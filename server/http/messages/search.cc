@@ -13,7 +13,7 @@
 
 #include "clients/text/time_text.h"
 #include "protocol/base/limits.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/http/input.h"
 #include "server/http/messages/fetch.h"
 #include "server/http/messages/search_scan.h"

@@ -6,7 +6,7 @@
 
 #include "clients/cpp/src/inner_client.h"
 #include "clients/text/message_text.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 
 namespace andyx::server::http {
 namespace {

@@ -1,7 +1,7 @@
 #include "server/http/messages/topic_tail.h"
 
 #include "clients/text/message_text.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 
 namespace andyx::server::http {
 namespace {

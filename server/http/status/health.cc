@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "server/base/storage_trouble.h"
-#include "server/broker/authentication.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/disks/disk_reports.h"
-#include "server/broker/replication/replication_control.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/replication_control.h"
+#include "server/broker/session/authentication.h"
+#include "server/broker/session/session.h"
 #include "server/core/cluster/node_in_sync.h"
 #include "server/http/routes.h"
 #include "server/metadata/raft_metadata_log.h"

@@ -19,8 +19,8 @@
 #include "server/api/lagging.h"
 #include "server/api/transactions.h"
 #include "server/backup/backup_monitor.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/dead_letter_access.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/dead_letter_access.h"
 #include "server/broker/subscription/subscription_start.h"
 
 namespace andyx::server::http {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "protocol/base/limits.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/outcome.h"
 

@@ -5,8 +5,8 @@
 
 #include "protocol/base/try.h"
 #include "server/api/operate.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/core/group/group_limits.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/placement.h"

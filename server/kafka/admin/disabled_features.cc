@@ -1,8 +1,8 @@
 // The requests for features that Andy X does not have. They get the error of a Kafka broker on
 // which the feature is off, because tools guess the version of a broker from the requests that it
 // lists.
-#include "server/broker/core_loop.h"
 #include "server/broker/disks/disk_set.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/names.h"
 

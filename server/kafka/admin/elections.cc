@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "server/api/operate.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/outcome.h"
 #include "server/kafka/names.h"

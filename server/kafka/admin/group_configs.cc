@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "server/api/group_requests.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/core/group/group_settings.h"
 #include "server/kafka/admin/config_keys.h"
 

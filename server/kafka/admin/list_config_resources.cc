@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "server/api/admission.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/names.h"
 

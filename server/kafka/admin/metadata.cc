@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "server/api/topics.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/group/group_coordinators.h"
-#include "server/broker/routing.h"
 #include "server/kafka/admin/cluster.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/topic_configs.h"

@@ -3,8 +3,8 @@
 #include <set>
 
 #include "server/api/operate.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/setting_keys.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/outcome.h"

@@ -4,8 +4,8 @@
 #include "protocol/auth/crypto.h"
 #include "protocol/base/try.h"
 #include "server/api/users.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/outcome.h"
 

@@ -6,7 +6,7 @@
 
 #include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/limits.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/metadata/backup_records.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"

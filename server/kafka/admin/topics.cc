@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "protocol/base/count_text.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/metadata/protection.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/outcome.h"

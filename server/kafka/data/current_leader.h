@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/kafka/exchange.h"
 #include "server/kafka/names.h"
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "server/api/offsets.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/core/batch/kafka_batch.h"
 #include "server/kafka/data/handlers.h"
 #include "server/kafka/data/pending_response.h"

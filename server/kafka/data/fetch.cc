@@ -10,8 +10,8 @@
 
 #include "server/api/long_poll.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/routing.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/batch/views.h"
 #include "server/core/partition/aborted_transactions.h"
 #include "server/kafka/data/current_leader.h"

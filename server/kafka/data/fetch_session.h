@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "kafka_messages_generated.h"
-#include "server/broker/partition/commit_watches.h"
+#include "server/broker/log/commit_watches.h"
 
 namespace andyx::server::kafka {
 

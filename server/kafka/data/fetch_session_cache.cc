@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "protocol/net/environment.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server::kafka {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "server/api/offsets.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/data/handlers.h"
 #include "server/kafka/data/offsets_topic.h"
 #include "server/kafka/data/pending_response.h"

@@ -4,7 +4,7 @@
 
 #include "protocol/net/loop.h"
 #include "server/base/log.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/core/batch/kafka_records.h"
 #include "server/kafka/data/requested_topic.h"
 

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "server/api/append.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/calls/transaction_calls.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/transaction/transaction_calls.h"
 #include "server/core/batch/kafka_batch.h"
 #include "server/kafka/data/current_leader.h"
 #include "server/kafka/data/handlers.h"

@@ -1,6 +1,6 @@
 #include "server/kafka/data/requested_topic.h"
 
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server::kafka {
 namespace {

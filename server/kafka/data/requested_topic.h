@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "server/api/admission.h"
-#include "server/broker/partition/read_request.h"
+#include "server/broker/log/read_request.h"
 #include "server/core/metadata/image.h"
 #include "server/kafka/errors.h"
 #include "server/kafka/exchange.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "server/api/transactions.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/kafka/errors.h"
 #include "server/kafka/groups/group_exchange.h"
 #include "server/kafka/groups/handlers.h"

@@ -1,6 +1,6 @@
 #include "server/kafka/groups/group_exchange.h"
 
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/errors.h"
 #include "server/kafka/names.h"
 

@@ -8,9 +8,9 @@
 
 #include "protocol/net/loop.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
 #include "server/broker/group/image_catalog.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/setting_keys.h"
 #include "server/core/metadata/uuid.h"
 #include "server/kafka/errors.h"

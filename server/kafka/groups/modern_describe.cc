@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/errors.h"
 #include "server/kafka/groups/group_exchange.h"
 #include "server/kafka/groups/handlers.h"

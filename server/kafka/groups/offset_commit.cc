@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/core_loop.h"
-#include "server/broker/transaction/transaction_calls.h"
+#include "server/broker/calls/transaction_calls.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/kafka/groups/group_exchange.h"
 #include "server/kafka/groups/handlers.h"
 #include "server/kafka/transactions/transaction_exchange.h"

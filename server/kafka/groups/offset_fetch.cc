@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/kafka/groups/group_exchange.h"
 #include "server/kafka/groups/handlers.h"
 #include "server/kafka/names.h"

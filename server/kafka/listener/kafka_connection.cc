@@ -10,7 +10,7 @@
 #include "protocol/frame/foreign_protocol.h"
 #include "protocol/frame/frame_prefix.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/group/group_limits.h"
 #include "server/encoding/error_frame.h"
 #include "server/kafka/listener/kafka_door.h"

@@ -14,7 +14,7 @@
 
 #include "protocol/link/frame_connection.h"
 #include "server/broker/memory/connection_memory.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/listener/client_link.h"
 #include "server/kafka/listener/pending_request.h"
 #include "server/kafka/listener/requests.h"

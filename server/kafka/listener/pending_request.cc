@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "protocol/frame/frame_prefix.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/kafka/listener/kafka_connection.h"
 #include "server/kafka/listener/kafka_door.h"
 #include "server/kafka/names.h"

@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/broker_departures.h"
 #include "server/kafka/data/handlers.h"

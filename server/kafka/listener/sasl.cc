@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 
 #include "server/api/password_check.h"
-#include "server/broker/authentication.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/authentication.h"
 
 namespace andyx::server::kafka {
 namespace {

@@ -12,7 +12,7 @@
 #include <fmt/format.h>
 
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/batch/views.h"
 #include "server/kafka/data/requested_topic.h"
 #include "server/kafka/groups/group_exchange.h"

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "server/api/share_groups.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/share_subscription.h"
 #include "server/kafka/admin/outcome.h"
 #include "server/kafka/groups/group_exchange.h"

@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server::kafka {
 namespace {

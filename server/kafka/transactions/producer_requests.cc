@@ -6,8 +6,8 @@
 
 #include "server/api/transactions.h"
 #include "server/base/log.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/session.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/core/group/group_view.h"
 #include "server/kafka/errors.h"
 #include "server/kafka/names.h"

@@ -4,7 +4,7 @@
 #include <future>
 
 #include "server/app/server.h"
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "tests/server/api/line_protocol.h"
 
 int main(int argc, char** argv) {

@@ -11,7 +11,7 @@
 #include "server/api/consume.h"
 #include "server/api/listening_door.h"
 #include "server/api/read.h"
-#include "server/broker/session.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server::test {
 namespace {

@@ -13,7 +13,7 @@
 #include <memory>
 
 #include "protocol/net/tcp.h"
-#include "server/broker/door.h"
+#include "server/broker/session/door.h"
 
 namespace andyx::server {
 class CoreLoop;

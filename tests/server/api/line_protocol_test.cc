@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "tests/sim/cluster/nodes/machine.h"
 #include "tests/sim/cluster/scripted/waiting.h"
 

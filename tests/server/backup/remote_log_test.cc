@@ -1,5 +1,5 @@
 // The linked indexes of chunks, compared with a plain list, and the expiry of backups.
-#include "server/broker/tiering/remote_log.h"
+#include "server/broker/source/remote_log.h"
 #include <doctest/doctest.h>
 #include <cstdint>
 #include <map>

@@ -1,7 +1,7 @@
 // Events of a session that nobody waits for.
 #pragma once
 
-#include "server/broker/session_events.h"
+#include "server/broker/session/session_events.h"
 
 namespace andyx::server::test {
 

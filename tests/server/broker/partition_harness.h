@@ -14,10 +14,10 @@
 
 #include "data_generated.h"
 #include "protocol/batch/batch_builder.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/node.h"
-#include "server/broker/partition/log_ids.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/loop/node.h"
+#include "server/broker/replica/partition.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/server/broker/run_on.h"
 

@@ -4,7 +4,7 @@
 #include <functional>
 #include <future>
 
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 #include "tests/integration/support/wait_until.h"
 
 namespace andyx::server::test {

@@ -1,5 +1,5 @@
 // Kafka batches on their way to replicas, through repair, and to a new main.
-#include "server/broker/partition/log_ids.h"
+#include "server/broker/loop/log_ids.h"
 #include "server/core/batch/views.h"
 #include "tests/server/core/batch/kafka_samples.h"
 #include "tests/sim/cluster/scripted/cluster.h"

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <optional>
 
-#include "server/broker/partition/log_ids.h"
+#include "server/broker/loop/log_ids.h"
 #include "server/core/batch/gaps_and_markers.h"
 #include "server/core/partition/due_row.h"
 #include "server/core/partition/state_keys.h"

@@ -3,7 +3,7 @@
 
 #include "protocol/batch/batch_builder.h"
 #include "protocol/frame/frame_verify.h"
-#include "server/broker/over_mains.h"
+#include "server/broker/calls/over_mains.h"
 #include "server/broker/subscription/coordinator.h"
 #include "tests/integration/support/raw_connection.h"
 #include "tests/server/broker/nobody_listens.h"

@@ -6,7 +6,7 @@
 
 #include "protocol/base/limits.h"
 #include "protocol/batch/batch_builder.h"
-#include "server/broker/partition/dedup_recover.h"
+#include "server/broker/log/dedup_recover.h"
 #include "server/core/partition/partition_core.h"
 #include "tests/storage/support/memory_shard.h"
 #include "tests/storage/support/test_batches.h"

@@ -1,5 +1,5 @@
 // The drills in which an operator accepts a loss.
-#include "server/broker/partition/log_ids.h"
+#include "server/broker/loop/log_ids.h"
 #include "tests/sim/cluster/kafka/recorded_topic.h"
 #include "tests/sim/cluster/nodes/drills.h"
 

@@ -1,6 +1,6 @@
 #include "tests/sim/cluster/nodes/coordinator_checker.h"
 
-#include "server/broker/core_loop.h"
+#include "server/broker/loop/core_loop.h"
 
 namespace andyx::simulation {
 

@@ -6,7 +6,7 @@
 #include <vector>
 #include "server/backup/catalog.h"
 #include "server/backup/object_check.h"
-#include "server/broker/tiering/stored_objects.h"
+#include "server/broker/source/stored_objects.h"
 #include "server/core/metadata/backup_records.h"
 #include "tests/sim/cluster/disk/objects.h"
 #include "tests/sim/cluster/runtime/history.h"

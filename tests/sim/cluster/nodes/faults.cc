@@ -3,8 +3,8 @@
 #include <array>
 
 #include "server/app/metadata_recovery.h"
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 #include "tests/sim/cluster/disk/objects.h"
 #include "tests/sim/cluster/kafka/main_probe.h"
 #include "tests/sim/cluster/nodes/damaged_object.h"

@@ -1,7 +1,7 @@
 #include "tests/sim/cluster/nodes/log_checker.h"
 
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
 
 namespace andyx::simulation {
 namespace {

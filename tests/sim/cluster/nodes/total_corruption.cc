@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <numeric>
 
-#include "server/broker/partition/log_ids.h"
+#include "server/broker/loop/log_ids.h"
 #include "tests/sim/cluster/native/clients.h"
 
 namespace andyx::simulation {

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "server/broker/core_loop.h"
-#include "server/broker/partition/partition.h"
-#include "server/broker/replication/replication_control.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/replication_control.h"
+#include "server/broker/replica/partition.h"
 #include "tests/server/broker/kept_disk.h"
 #include "tests/sim/cluster/scripted/waiting.h"
 

@@ -1,0 +1,74 @@
+#include "server/broker/assembly/state_upkeep.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/memory/memory_governor.h"
+#include "server/broker/replica/partition.h"
+#include "server/broker/schemas/node_schemas.h"
+
+namespace andyx::server {
+
+void StateUpkeep::every_second() {
+  constexpr std::uint64_t kReportEverySeconds = 10;
+  if (loop_.draining()) return;
+  expire_producers();
+  if (Node& node = loop_.node(); loop_.index() == 0 && node.schemas)
+    node.governor->set_schema_bytes(schemas_of(loop_.image()).bytes +
+                                    node.schemas->cache().parser().bytes());
+  if (seconds_++ % kReportEverySeconds != 0) return;
+  report_partitions();
+  if (loop_.index() != 0) return;
+  report_metadata();
+  loop_.node().ignored_configs.update(loop_.image_pointer());
+}
+
+void StateUpkeep::expire_producers() {
+  constexpr TimeUs kExpireEveryUs = 600'000'000;
+  const TimeUs now_us = net::wall_time_us();
+  if (std::abs(now_us - expired_at_us_) < kExpireEveryUs || !loop_.node().clock.is_trusted) return;
+  expired_at_us_ = now_us;
+  for (const auto& [id, partition] : loop_.partitions()) partition->expire_producers(now_us);
+}
+
+void StateUpkeep::report_partitions() {
+  struct Largest {
+    std::size_t subscriptions = 0, named_producers = 0, producers = 0;
+  };
+  std::map<std::string_view, Largest> tenants;
+  for (const auto& [id, partition] : loop_.partitions()) {
+    const Topic& topic = partition->topic();
+    if (!partition->is_main() || topic.internal()) continue;
+    Largest& largest = tenants[topic.name.tenant];
+    largest.subscriptions = std::max(largest.subscriptions, topic.subscriptions.size());
+    largest.named_producers = std::max(largest.named_producers, topic.producers.size());
+    largest.producers = std::max(largest.producers, partition->core().producers().size());
+  }
+  std::vector<LimitUse> uses;
+  for (const auto& [name, largest] : tenants) {
+    const std::string tenant(name);
+    uses.push_back({LimitKind::kTopicSubscriptions, tenant, largest.subscriptions,
+                    limits::kMaxSubscriptionsPerTopic});
+    uses.push_back({LimitKind::kTopicNamedProducers, tenant, largest.named_producers,
+                    limits::kMaxNamedProducersPerTopic});
+    uses.push_back({LimitKind::kPartitionProducers, tenant, largest.producers,
+                    limits::kMaxProducersPerPartition});
+  }
+  std::erase_if(uses, [](const LimitUse& use) { return use.used == 0; });
+  loop_.node().limit_monitor.report(LimitMonitor::Source::kLoop, loop_.index(), std::move(uses));
+}
+
+void StateUpkeep::report_metadata() {
+  Node& node = loop_.node();
+  if (node.controller != nullptr && node.controller->leading())
+    metadata_.update(loop_.image_pointer());
+  else
+    metadata_ = {};
+  node.limit_monitor.report(LimitMonitor::Source::kMetadata, 0, metadata_.report());
+}
+
+}  // namespace andyx::server

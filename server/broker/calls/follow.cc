@@ -1,0 +1,110 @@
+#include "server/broker/calls/follow.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+
+#include "server/broker/assembly/routing.h"
+#include "server/broker/calls/broker_calls.h"
+#include "server/broker/loop/core_loop.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint32_t kConfirmMs = 1'000;
+constexpr std::uint32_t kKnownWithinMs = 500;
+
+Status check_versions(const Responses<void>& confirmations) {
+  for (const auto& [node, confirmed] : confirmations) {
+    if (confirmed || confirmed.error().code != ErrorCode::kUnsupportedVersion) continue;
+    return fail(ErrorCode::kUnsupportedVersion,
+                "node " + std::to_string(node) +
+                    " runs an older version that does not support this operation",
+                "Upgrade all nodes of the cluster, then try again.");
+  }
+  return {};
+}
+
+void await_other_nodes(LoopContext& here, Position version, std::uint32_t within_ms,
+                       EachDone<void> done) {
+  std::vector<NodeId> others;
+  for (const NodeRecord& node : here.image().nodes) {
+    if (node.id != here.node_id()) others.push_back(node.id);
+  }
+  auto call = kAwaitCall;
+  call.rules = {.timeout_ms = within_ms, .abilities = kKnowsIdentities, .skips_offline = true};
+  ask_each(here, call, others, {version}, std::move(done));
+}
+
+}  // namespace
+
+void confirm_metadata(LoopContext& here, Position version, EachDone<void> done) {
+  await_other_nodes(here, version, kConfirmMs, std::move(done));
+}
+
+void when_all_know(CoreLoop& here, net::Task done) {
+  after_all_loops(here.node(), here, [&here, done = std::move(done)]() mutable {
+    await_other_nodes(here, here.image().position, kKnownWithinMs,
+                      [done = std::move(done)](const Responses<void>&) mutable { done(); });
+  });
+}
+
+StatusDone when_all_know(CoreLoop& here, StatusDone done) {
+  return [&here, done = std::move(done)](Status changed) mutable {
+    if (!changed) return done(std::move(changed));
+    when_all_know(here, [done = std::move(done)]() mutable { done({}); });
+  };
+}
+
+void propose_to_current(CoreLoop& here, Wish wish, StatusDone done) {
+  confirm_metadata(
+      here, 0,
+      [&here, wish = std::move(wish), done = std::move(done)](const Responses<void>& all) mutable {
+        if (auto good = check_versions(all); !good) return done(good);
+        here.node().controller->propose(std::move(wish), when_known(here, std::move(done)));
+      });
+}
+
+void propose(CoreLoop& here, Wish wish, StatusDone done) {
+  here.node().controller->propose(std::move(wish), when_all_know(here, std::move(done)));
+}
+
+namespace {
+
+struct ProposedBatch {
+  std::vector<Proposed> changes;
+  std::vector<Status> outcomes;
+};
+
+void propose_from(CoreLoop& here, const std::shared_ptr<ProposedBatch>& batch, std::size_t first) {
+  constexpr std::size_t kProposedAtOnce = 256;
+  const std::size_t end = std::min(first + kProposedAtOnce, batch->changes.size());
+  if (first == end) {
+    return when_all_know(here, net::Task([batch] {
+                           for (std::size_t i = 0; i < batch->changes.size(); ++i)
+                             batch->changes[i].done(std::move(batch->outcomes[i]));
+                         }));
+  }
+  const auto pending = std::make_shared<OnLastRelease>(here, [&here, batch, end] {
+    here.net_loop().post([&here, batch, end] { propose_from(here, batch, end); });
+  });
+  for (std::size_t i = first; i < end; ++i) {
+    here.node().controller->propose(std::move(batch->changes[i].wish),
+                                    StatusDone([batch, pending, i](Status outcome) {
+                                      batch->outcomes[i] = std::move(outcome);
+                                    }));
+  }
+}
+
+}  // namespace
+
+void propose_all(CoreLoop& here, std::vector<Proposed> changes) {
+  if (changes.empty()) return;
+  std::vector<Status> outcomes(changes.size(),
+                               fail(ErrorCode::kTimedOut, "the controller did not respond"));
+  propose_from(
+      here, std::make_shared<ProposedBatch>(ProposedBatch{std::move(changes), std::move(outcomes)}),
+      0);
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,139 @@
+#include "server/broker/calls/markers.h"
+
+#include <algorithm>
+#include <cassert>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "server/base/log.h"
+#include "server/broker/assembly/routing.h"
+#include "server/broker/calls/ask.h"
+#include "server/broker/calls/broker_calls.h"
+#include "server/broker/group/group_coordinator.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint64_t kMarkerRetryMinMs = 20, kMarkerRetryMaxMs = 500;
+constexpr std::uint64_t kMarkerWarningAfterMs = 30'000;
+
+// `done` is called on any loop.
+void write_one_marker(CoreLoop& here, ParticipantId to, const TransactionMarker& marker,
+                      StatusDone done) {
+  if (to.topic != here.image().group_topic_id) {
+    return with_partition(here, to.topic, to.partition,
+                          [marker, done = std::move(done)](Result<Partition*> found) mutable {
+                            if (!found) return done(std::unexpected(std::move(found.error())));
+                            (*found)->transactions().write_marker(marker, std::move(done));
+                          });
+  }
+  with_group_coordinator(here, to.partition, GroupUse::kWrite,
+                         [marker, done = std::move(done)](Result<GroupCoordinator*> found) mutable {
+                           if (!found) return done(std::unexpected(std::move(found.error())));
+                           (*found)->write_marker(marker, std::move(done));
+                         });
+}
+
+// Sends a marker until all participants confirm it. Pending requests and timers keep it alive.
+class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
+ public:
+  MarkerDelivery(LoopContext& here, const MarkerRequest& request, Deadlines::Alive alive,
+                 net::Task done)
+      : here_(here),
+        marker_(request.marker),
+        alive_(std::move(alive)),
+        done_(std::move(done)),
+        unconfirmed_(request.participants.size()),
+        started_ms_(here.net_loop().now_ms()) {}
+
+  void send(const std::vector<ParticipantId>& participants) {
+    const Image& image = here_.image();
+    const NodeId self = here_.node_id();
+    std::map<NodeId, std::vector<ParticipantId>> by_main;
+    for (const ParticipantId to : participants) {
+      const PartitionRecord* record = image.find_partition(to.topic, to.partition);
+      const bool is_deleted =
+          record == nullptr && to.topic < image.next_topic_id && !image.find_topic(to.topic);
+      if (is_deleted)
+        --unconfirmed_;
+      else  // without a main, the local attempt supplies the error
+        by_main[record != nullptr && record->main != 0 ? record->main : self].push_back(to);
+    }
+    if (unconfirmed_ == 0) return done_();
+    for (auto& [node, share] : by_main) {
+      MarkerRequest request{share, marker_};
+      Done<MarkerResult> then = [delivery = shared_from_this(),
+                                 sent = std::move(share)](Result<MarkerResult> result) {
+        delivery->receive(sent.size(),
+                          result ? std::move(*result) : MarkerResult{sent, result.error().message});
+      };
+      ask_node(here_, kMarkerCall, node, std::move(request), std::move(then));
+    }
+  }
+
+ private:
+  void receive(std::size_t sent, MarkerResult result) {
+    if (alive_.expired()) return;
+    assert(sent <= unconfirmed_);
+    unconfirmed_ -= sent - result.unconfirmed.size();
+    if (unconfirmed_ == 0) return done_();
+    if (result.unconfirmed.empty()) return;
+    const std::uint64_t now_ms = here_.net_loop().now_ms(), elapsed_ms = now_ms - started_ms_;
+    if (elapsed_ms >= kMarkerWarningAfterMs && !std::exchange(warned_, true)) {
+      log::warn("cannot complete a transaction; retrying",
+                {{"producer_id", marker_.producer_id}, {"error", result.reason}});
+    }
+    here_.deadlines().add(
+        now_ms + std::clamp(elapsed_ms / 10, kMarkerRetryMinMs, kMarkerRetryMaxMs), alive_,
+        [self = shared_from_this(), again = std::move(result.unconfirmed)] { self->send(again); });
+  }
+
+  LoopContext& here_;
+  const TransactionMarker marker_;
+  const Deadlines::Alive alive_;
+  net::Task done_;
+  std::size_t unconfirmed_;
+  const std::uint64_t started_ms_;
+  bool warned_ = false;
+};
+
+}  // namespace
+
+void deliver_markers(LoopContext& here, const MarkerRequest& request, Deadlines::Alive alive,
+                     net::Task done) {
+  std::make_shared<MarkerDelivery>(here, request, std::move(alive), std::move(done))
+      ->send(request.participants);
+}
+
+// Only the last participant wakes the calling loop.
+void write_local_markers(CoreLoop& here, const MarkerRequest& request, Done<MarkerResult> done) {
+  if (request.participants.empty()) return done(MarkerResult{});
+  struct Writes {
+    std::mutex mutex;
+    std::size_t unfinished = 0;
+    MarkerResult result;
+    Done<MarkerResult> done;
+  };
+  const auto writes = std::make_shared<Writes>();
+  writes->unfinished = request.participants.size();
+  writes->done = std::move(done);
+  for (const ParticipantId to : request.participants) {
+    write_one_marker(here, to, request.marker, [writes, to](const Status& written) {
+      {
+        const std::lock_guard lock(writes->mutex);
+        if (!written) {
+          writes->result.unconfirmed.push_back(to);
+          writes->result.reason = written.error().message;
+        }
+        assert(writes->unfinished > 0);
+        if (--writes->unfinished > 0) return;
+      }
+      writes->done(std::move(writes->result));
+    });
+  }
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,79 @@
+#include "server/broker/loop/partitioner_watch.h"
+
+#include <fmt/format.h>
+
+#include "server/base/log.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/core/batch/views.h"
+
+namespace andyx::server {
+namespace {
+
+PartitionerWatch::Finding describe_mismatch(const Topic& topic, batch::Partitioner used) {
+  const std::string_view name = batch::kPartitionerNames.at(std::to_underlying(used));
+  return {
+      topic.name,
+      fmt::format(
+          "producers place the keys of topic {} with the partitioner {}, but its setting is {}",
+          topic.name.path(), name, batch::kPartitionerNames.at(topic.effective.partitioner)),
+      fmt::format(
+          "Run andyx-cli topic settings {} --set partitioner={}, or configure those producers to match the setting. Otherwise, messages and tombstones from other clients go to other partitions.",
+          topic.name.path(), name)};
+}
+
+}  // namespace
+
+void PartitionerWatch::sample(CoreLoop& here, const Topic& topic, std::uint32_t partition,
+                              const SharedBytes& batch) {
+  constexpr std::uint64_t kSampleEveryMs = 10'000;
+  constexpr std::uint32_t kInitialSamples = 64, kKeysPerSample = 128;
+  const auto partitions = static_cast<std::uint32_t>(topic.partitions().size());
+  if (partitions < 2 || partition >= partitions) return;
+  KeySamples& samples = here.topic_counters().of(topic.id).keys;
+  const std::uint64_t now_ms = here.net_loop().now_ms();
+  if (samples.batches >= kInitialSamples && now_ms < samples.next_ms) return;
+  // Converting a large batch is slow, so it counts as several samples.
+  samples.batches =
+      std::min(kInitialSamples, samples.batches + 1 + batch::read_header(batch.span())->count / 16);
+  samples.next_ms = now_ms + kSampleEveryMs;
+  const auto pieces = batch::native_view(batch, {.max_bytes = 1});
+  if (!pieces || pieces->empty()) return;
+  const auto reader = batch::BatchReader::open(pieces->front().span());
+  const auto configured = static_cast<batch::Partitioner>(topic.effective.partitioner);
+  batch::Record record;
+  for (std::uint32_t index = 0; reader && index < std::min(reader->count(), kKeysPerSample);
+       ++index) {
+    if (!reader->read(index, record) || !record.key || record.key->empty()) continue;
+    if (const auto used = samples.evidence.add(*record.key, partition, partitions, configured))
+      return report(here.image(), topic, *used);
+  }
+}
+
+void PartitionerWatch::report(const Image& image, const Topic& topic, batch::Partitioner used) {
+  const std::scoped_lock lock(mutex_);
+  if (!mismatches_.insert_or_assign(topic.id, Mismatch{used, net::monotonic_ns()}).second) return;
+  const Finding finding = describe_mismatch(topic, used);
+  (topic.effective.compaction.enabled() ? log::warn : log::info)(finding.summary,
+                                                                 {{"remedy", finding.remedy}});
+  if (mismatches_.size() < prune_at_) return;
+  std::erase_if(mismatches_, [&image](const auto& each) { return !image.find_topic(each.first); });
+  prune_at_ = std::max(prune_at_, 2 * mismatches_.size());
+}
+
+std::vector<PartitionerWatch::Finding> PartitionerWatch::list(const Image& image,
+                                                              std::size_t at_most) const {
+  constexpr std::uint64_t kShownForNs = 86'400'000'000'000;
+  const std::scoped_lock lock(mutex_);
+  std::vector<Finding> listed;
+  for (auto at = mismatches_.begin(); at != mismatches_.end() && listed.size() < at_most; ++at) {
+    const auto topic = image.find_topic(at->first);
+    const auto& [used, noticed_ns] = at->second;
+    if (topic && topic->effective.compaction.enabled() &&
+        topic->effective.partitioner != std::to_underlying(used) &&
+        net::monotonic_ns() - noticed_ns < kShownForNs)
+      listed.push_back(describe_mismatch(*topic, used));
+  }
+  return listed;
+}
+
+}  // namespace andyx::server

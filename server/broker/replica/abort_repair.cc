@@ -1,0 +1,118 @@
+#include "server/broker/replica/abort_repair.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/replica/partition.h"
+#include "server/broker/source/log_source.h"
+#include "server/runtime/durable_rows.h"
+
+namespace andyx::server {
+namespace {
+
+// The first repaired batch of each transaction, by producer and transaction number.
+using RepairedTransactions = std::map<std::pair<ProducerId, std::uint32_t>, Offset>;
+
+// Returns the row that an abort marker needs, or nothing if the stored one is correct. `open` has
+// the transactions whose marker follows it, and `first` is the first offset of the aborted
+// transaction, or kNoOffset if that is unknown.
+Result<std::optional<AbortRow>> corrected_row(const storage::StorageShard& shard, PartitionId id,
+                                              const batch::Header& marker, Offset first,
+                                              const RepairedTransactions& open) {
+  const std::string key = abort_row_key(id, marker.base_offset);
+  const auto value = shard.get(storage::Table::kCursor, key);
+  if (!value) return std::unexpected(value.error());
+  const auto stored = *value ? decode_abort_row(key, **value) : std::nullopt;
+  if (!stored && first == kNoOffset) return std::nullopt;
+  // A stable offset that is too low only makes a search continue.
+  AbortRow row = stored.value_or(AbortRow{{marker.producer_id, first, marker.base_offset}, 0});
+  row.transaction.first_offset = std::min(row.transaction.first_offset, first);
+  for (const auto& [transaction, offset] : open)
+    row.stable_offset = std::min(row.stable_offset, offset);
+  return row == stored ? std::nullopt : std::optional(row);
+}
+
+// Reads `repaired`, and then the log up to `to`, until each transaction has ended.
+Status correct_abort_rows(storage::StorageShard& shard, PartitionId id,
+                          std::vector<SharedBytes> repaired, Offset to, RepairedTransactions open) {
+  std::vector<storage::StatePut> puts;
+  for (Offset from = 0; !open.empty() && from < to;) {
+    const auto batches = repaired.empty()
+                             ? LogSource(shard, data_log(id)).read(from, limits::kMaxReadBytes)
+                             : Result<std::vector<SharedBytes>>(std::exchange(repaired, {}));
+    if (!batches && batches.error().go_on_at > from) {
+      from = batches.error().go_on_at;
+      continue;
+    }
+    if (!batches) return std::unexpected(batches.error());
+    if (batches->empty()) break;
+    for (const SharedBytes& bytes : *batches) {
+      const batch::Header header = *batch::read_header(bytes.span());
+      from = header.end_offset();
+      if (!header.is_marker()) continue;
+      const auto own =
+          open.extract({header.producer_id, static_cast<std::uint32_t>(header.sequence)});
+      // The markers of the producer's earlier transactions are in another corrupt range.
+      std::erase_if(open, [&](const auto& each) {
+        return each.first.first == header.producer_id && each.second < header.base_offset;
+      });
+      if (!header.is_abort_marker()) continue;
+      const auto row = corrected_row(shard, id, header, own ? own.mapped() : kNoOffset, open);
+      if (!row) return std::unexpected(row.error());
+      if (*row) {
+        puts.push_back({storage::Table::kCursor, abort_row_key(id, header.base_offset),
+                        encode_abort_row(**row)});
+      }
+    }
+  }
+  return puts.empty() ? Status{} : write_durably(shard, std::move(puts));
+}
+
+}  // namespace
+
+void prepare_transactions_for_repair(Partition& partition, const std::vector<SharedBytes>& batches,
+                                     StatusDone done) {
+  std::vector<SharedBytes> transactional;
+  RepairedTransactions open;
+  Offset end = 0;
+  for (const SharedBytes& bytes : batches) {
+    const batch::Header header = *batch::read_header(bytes.span());
+    end = header.end_offset();
+    if (!header.is_transactional()) continue;
+    transactional.push_back(bytes);
+    if (!header.is_marker() && !header.is_filler())
+      open.try_emplace({header.producer_id, header.transaction}, header.base_offset);
+  }
+  if (transactional.empty()) return done({});
+  const Offset to = partition.core().end_offset();
+  if (partition.removed() || partition.replicated_log(false).cutting() || end > to)
+    return done(fail(ErrorCode::kOffsetOutOfRange, "the log was truncated during the repair"));
+  // The rows of the markers from `to` on will be correct, and so will a snapshot that is written as
+  // soon as storage has the batches.
+  partition.restored(transactional);
+  if (open.empty()) return done({});
+
+  CoreLoop& loop = partition.loop();
+  auto correct = [&loop, id = partition.id(), batches, to, open = std::move(open),
+                  done = std::move(done)]() mutable {
+    Status status = correct_abort_rows(*loop.node().shard, id, batches, to, std::move(open));
+    loop.net_loop().post(
+        [done = std::move(done), status = std::move(status)]() mutable { done(status); });
+  };
+  // This empty write completes after those of all markers below `to`.
+  loop.writes(partition.id())
+      .add_from_reserve(
+          {}, {},
+          [&loop, correct = std::move(correct)](ErrorCode) mutable {
+            loop.off_loop(std::move(correct));
+          },
+          Awaited::kNo);
+}
+
+}  // namespace andyx::server
