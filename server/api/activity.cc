@@ -20,8 +20,7 @@ constexpr std::int64_t kMaxSampleDelayMs = 20'000;
 
 using ActivityReports = Responses<ActivityReport>;
 
-void collect_activity(LoopContext& here, const ActivityQuery& query,
-                      EachDone<ActivityReport> done) {
+void collect_activity(CoreLoop& here, const ActivityQuery& query, EachDone<ActivityReport> done) {
   ask_each(here, kActivityCall, self_and_brokers(here.image(), here.node_id()), query,
            std::move(done));
 }
@@ -107,7 +106,7 @@ void subscription_history(Admitted<Action::kSubscriptionDescribe> admitted, Hist
     return read_history(here, {.topics = {(*topic)->id}, .reader = (*record)->id}, range,
                         std::move(done));
   }
-  here.node().group_positions.latest(
+  here.node().group_positions->latest(
       here, [&here, topic = *topic, name, range,
              done = std::move(done)](const Result<KnownGroups>& groups) mutable {
         // The history is available even while the group's coordinator is not.

@@ -134,11 +134,12 @@ void append(Admitted<Action::kProduce> admitted, AppendRequest request, AppendDo
   const auto known = here.image().find_topic(topic);
   if (auto good = check(here, known, request); !good) return done(std::unexpected(good.error()));
   const bool validates = known && (known->effective.schema_validation != SchemaValidation::kOff ||
-                                   here.has_used_schemas());
+                                   broker_of(here).has_used_schemas());
   const std::uint64_t session = admitted.session().id();
-  if (!validates || here.schemas().validation.passes_immediately(session, *known, request))
+  if (!validates ||
+      broker_of(here).schemas().validation.passes_immediately(session, *known, request))
     return append_checked(here, topic, std::move(request), admitted.take_memory(), std::move(done));
-  here.schemas().validation.add(
+  broker_of(here).schemas().validation.add(
       session, known, std::move(request),
       [&here, topic, memory = admitted.take_memory(),
        done = std::move(done)](std::expected<AppendRequest, AppendRefusal> valid) mutable {

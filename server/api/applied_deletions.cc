@@ -7,8 +7,8 @@
 #include <unordered_set>
 #include <utility>
 
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/disks/disk_set.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/replica/partition.h"
 
 namespace andyx::server {
@@ -38,9 +38,9 @@ std::uint32_t count_closed_logs(const Node& node, const AppliedDeletions& applie
   return count;
 }
 
-void add_open_replicas(const CoreLoop& loop, AppliedDeletions& applied) {
+void add_open_replicas(CoreLoop& loop, AppliedDeletions& applied) {
   applied.version = std::min(applied.version, loop.image().position);
-  for (const auto& [id, replica] : loop.partitions()) {
+  for (const auto& [id, replica] : broker_of(loop).partitions()) {
     if (replica->removed()) continue;
     applied.replicas.push_back(
         {id, replica->replicated_log(false).copy().start, replica->serving()});
@@ -77,7 +77,8 @@ void survey_deletions_from(std::size_t index, const std::shared_ptr<DeletionSurv
   loop.net_loop().post([&loop, index, survey] {
     add_open_replicas(loop, survey->applied);
     // The log of a deleted partition may look empty until its last write has ended.
-    loop.disks().after_all_writes([index, survey] { survey_deletions_from(index + 1, survey); });
+    broker_of(loop).disks().after_all_writes(
+        [index, survey] { survey_deletions_from(index + 1, survey); });
   });
 }
 

@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <cassert>
 
+#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/ask_mains.h"
-#include "server/broker/loop/join_outcomes.h"
+#include "server/broker/loop/across_loops.h"
 
 namespace andyx::server {
 
@@ -42,7 +43,7 @@ void at_position_here(CoreLoop& here, const AtPosition& what, StatusDone done) {
     if (std::ranges::find(*only, index) == only->end()) return;
     partition.reader().resolve(
         at.kind(), at.value(),
-        [keep = partition.shared_from_this(), work, count, all_done](Result<Offset> offset) {
+        [keep = partition.self(), work, count, all_done](Result<Offset> offset) {
           if (!offset) return all_done->note(std::unexpected(offset.error()));
           work(*keep, *offset, [count, all_done](const Status& worked) {
             all_done->note(worked);

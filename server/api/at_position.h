@@ -15,6 +15,8 @@
 
 namespace andyx::server {
 
+class Partition;
+
 struct AtPosition {
   std::shared_ptr<const Topic> topic;
   protocol::Start position;

@@ -3,8 +3,11 @@
 #include <limits>
 #include <utility>
 
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/calls/over_mains.h"
+#include "server/broker/loop/across_loops.h"
 #include "server/broker/loop/log_ids.h"
+#include "server/broker/replica/partition.h"
 #include "server/broker/session/session.h"
 #include "server/core/cluster/cluster_status.h"
 
@@ -92,10 +95,11 @@ void pull_here(CoreLoop& owner, const std::vector<ReplicaPull>& pulls,
                const std::shared_ptr<ReplicaLink>& link, std::size_t max_bytes,
                std::uint32_t max_wait_ms) {
   for (const ReplicaPull& pull : pulls) {
-    if (auto* partition = owner.find_copy(pull.partition))
+    if (auto* partition = broker_of(owner).find_copy(pull.partition))
       partition->replicated_log(pull.internal).fetch(pull.entry, link, max_bytes, max_wait_ms);
     else if (!pull.entry.progress_only)  // not here yet, or no more: the replica asks again
-      owner.pulls().send_answer(link, refusal_of(pull.partition, pull.internal, pull.entry));
+      broker_of(owner).replication().pulls.send_answer(
+          link, refusal_of(pull.partition, pull.internal, pull.entry));
   }
 }
 
@@ -142,7 +146,7 @@ void read_tail(FromNode admitted, PartitionId partition, Offset from, MainEpoch 
   CoreLoop& owner = here.node().loop_of(partition);
   owner.net_loop().post(
       [&here, &owner, partition, from, last_epoch, done = std::move(done)]() mutable {
-        Partition* const copy = owner.find_copy(partition);
+        Partition* const copy = broker_of(owner).find_copy(partition);
         if (copy != nullptr && copy->replicated_log(false).gives_tail(from, last_epoch)) {
           return read_from_disk(here, data_log(partition), from, std::numeric_limits<Offset>::max(),
                                 std::move(done));
@@ -159,8 +163,8 @@ void read_copy(FromNode admitted, PartitionId partition, bool internal, Offset f
   owner.net_loop().post([&here, &owner, partition, log, from, to, compact_to,
                          node = admitted.session().node_id(), done = std::move(done)]() mutable {
     const bool repairs = from < to;
-    if (repairs) owner.healing().asked_by(partition, node);
-    Partition* const copy = owner.find_copy(partition);
+    if (repairs) broker_of(owner).healing().asked_by(partition, node);
+    Partition* const copy = broker_of(owner).find_copy(partition);
     if (copy != nullptr && compact_to != 0) copy->compaction().wanted(compact_to, repairs);
     // A kept log may belong to another topic, unless the partition has opened it.
     if (copy != nullptr || !here.node().kept_logs.contains(log))

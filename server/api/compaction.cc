@@ -8,10 +8,12 @@
 
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/api/released_calls.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/compaction/compaction.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/across_loops.h"
+#include "server/broker/replica/partition.h"
 #include "server/broker/session/session.h"
 
 namespace andyx::server {
@@ -41,7 +43,7 @@ void survey_loop(CoreLoop& loop, TopicCompactionState& survey, bool start) {
   for (SurveyedReplica& replica : survey.replicas) {
     const PartitionId id = survey.topic->partitions()[replica.partition].partition_id;
     if (replica.node != loop.node().config.node_id || &loop.node().loop_of(id) != &loop) continue;
-    Partition* const copy = loop.find_copy(id);
+    Partition* const copy = broker_of(loop).find_copy(id);
     if (copy == nullptr) continue;
     if (start) copy->compaction().request();
     replica.state = compaction_state(*copy);

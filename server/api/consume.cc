@@ -57,7 +57,7 @@ void attached(CoreLoop& here, CoreLoop& coordinator, std::uint64_t session, Cons
   auto* found = here.find_session(session);
   if (found == nullptr) {  // it went while it attached
     coordinator.net_loop().post([&coordinator, id = now.subscription, epoch = now.attach_epoch] {
-      if (auto* there = coordinator.find_coordinator(id)) there->detach(epoch);
+      if (auto* there = broker_of(coordinator).coordinators().find(id)) there->detach(epoch);
     });
     return;
   }
@@ -71,27 +71,26 @@ void attach(CoreLoop& here, Attaching attaching, Done<ConsumerAttached> done) {
   const auto topic = here.image().find_topic(attaching.topic);
   if (!topic) return done(fail(ErrorCode::kUnknownTopic, "the topic was deleted"));
   CoreLoop& coordinator = coordinator_loop(here.node(), *topic, *attaching.subscription);
-  coordinator.net_loop().post(
-      [&here, &coordinator, attaching = std::move(attaching), done = std::move(done)]() mutable {
-        // As this loop knows the topic: it ends those that are attached when it learns otherwise.
-        if (const auto now = coordinator.image().find_topic(attaching.topic)) {
-          if (auto active = check_active(*now); !active)
-            return done(std::unexpected(active.error()));
-        }
-        auto found = coordinator.coordinator(attaching.topic, *attaching.subscription);
-        if (!found) return done(std::unexpected(found.error()));
-        if (!is_same_type((*found)->record(), *attaching.subscription))
-          return done(std::unexpected((*found)->type_changed()));
-        const std::uint64_t session = attaching.place.session;
-        auto now = (*found)->attach(std::move(attaching.request), std::move(attaching.place));
-        if (!now) return done(std::unexpected(now.error()));
-        ConsumerAttached consumer{attaching.topic, attaching.subscription->id, now->attach_epoch,
-                                  std::move(now->grants), attaching.subscription};
-        here.net_loop().post([&here, &coordinator, session, consumer = std::move(consumer),
-                              done = std::move(done)]() mutable {
-          attached(here, coordinator, session, std::move(consumer), std::move(done));
-        });
-      });
+  coordinator.net_loop().post([&here, &coordinator, attaching = std::move(attaching),
+                               done = std::move(done)]() mutable {
+    // As this loop knows the topic: it ends those that are attached when it learns otherwise.
+    if (const auto now = coordinator.image().find_topic(attaching.topic)) {
+      if (auto active = check_active(*now); !active) return done(std::unexpected(active.error()));
+    }
+    auto found = broker_of(coordinator).coordinators().of(attaching.topic, *attaching.subscription);
+    if (!found) return done(std::unexpected(found.error()));
+    if (!is_same_type((*found)->record(), *attaching.subscription))
+      return done(std::unexpected((*found)->type_changed()));
+    const std::uint64_t session = attaching.place.session;
+    auto now = (*found)->attach(std::move(attaching.request), std::move(attaching.place));
+    if (!now) return done(std::unexpected(now.error()));
+    ConsumerAttached consumer{attaching.topic, attaching.subscription->id, now->attach_epoch,
+                              std::move(now->grants), attaching.subscription};
+    here.net_loop().post([&here, &coordinator, session, consumer = std::move(consumer),
+                          done = std::move(done)]() mutable {
+      attached(here, coordinator, session, std::move(consumer), std::move(done));
+    });
+  });
 }
 
 }  // namespace
@@ -109,7 +108,8 @@ void attach_consumer(Admitted<Action::kSubscribe> admitted, ConsumerRequest requ
   if (existing && existing->delivery.delete_after_idle_ms != 0) {
     CoreLoop& coordinator = coordinator_loop(here.node(), **topic, *existing);
     coordinator.net_loop().post([&coordinator, id = (*topic)->id, existing] {
-      if (const auto found = coordinator.coordinator(id, *existing)) (*found)->expect_consumer();
+      if (const auto found = broker_of(coordinator).coordinators().of(id, *existing))
+        (*found)->expect_consumer();
     });
   }
   const auto policy = requested_policy(here.image(), request.queue,
@@ -156,7 +156,8 @@ void detach_consumer(Admitted<Action::kUnsubscribe> admitted, SubscriptionId sub
   if (!attachment) return done({});
   attachment->coordinator->net_loop().post(
       [attachment = *attachment, done = std::move(done)]() mutable {
-        if (auto* found = attachment.coordinator->find_coordinator(attachment.subscription))
+        if (auto* found =
+                broker_of(*attachment.coordinator).coordinators().find(attachment.subscription))
           found->detach(attachment.attach_epoch);
         done({});
       });
@@ -170,7 +171,7 @@ namespace {
 template <typename Work>
 void on_stream(const Session::Stream& stream, Work work) {
   stream.owner->run_or_post([stream, work = std::move(work)]() mutable {
-    auto* partition = stream.owner->find_partition(stream.partition);
+    auto* partition = broker_of(*stream.owner).find_partition(stream.partition);
     work(partition == nullptr ? nullptr : partition->subscriptions().find(stream.subscription));
   });
 }
@@ -277,7 +278,7 @@ void open_stream(Session& session, const StreamOpening& request, bool proved_mai
                 fail(ErrorCode::kUnknownStream, "the stream was closed while it was being opened"));
           });
         };
-        MainProofs& proofs = partition.loop().main_proofs();
+        MainProofs& proofs = partition.main_proofs();
         if (needs_record) return proofs.prove_by_record(partition, std::move(open));
         proofs.prove(partition, std::move(open));
       });

@@ -7,6 +7,7 @@
 #include "protocol/base/try_done.h"
 #include "server/api/redrive.h"
 #include "server/api/released_calls.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/session/session.h"

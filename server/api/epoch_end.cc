@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/replication/hand_overs.h"
 
 namespace andyx::server {
@@ -11,8 +11,9 @@ void find_epoch_end(FromNode admitted, PartitionId partition, MainEpoch epoch, D
   CoreLoop& here = admitted.loop();
   CoreLoop& owner = here.node().loop_of(partition);
   owner.run_or_post([&here, &owner, partition, epoch, done = std::move(done)]() mutable {
-    here.run_or_post([end = committed_end_of_epoch(owner, partition, epoch),
-                      done = std::move(done)]() mutable { done(std::move(end)); });
+    here.run_or_post(
+        [end = committed_end_of_epoch(broker_of(owner).replication().logs, partition, epoch),
+         done = std::move(done)]() mutable { done(std::move(end)); });
   });
 }
 

@@ -22,7 +22,7 @@ constexpr std::uint64_t kPollDeletionsMs = 200;
 // Serves one request on the loop `here`. The calls in flight keep it alive.
 class ErasureRequest : public std::enable_shared_from_this<ErasureRequest> {
  public:
-  ErasureRequest(LoopContext& here, NodeId only, Done<ClusterErasureState> done)
+  ErasureRequest(CoreLoop& here, NodeId only, Done<ClusterErasureState> done)
       : here_(here),
         done_(std::move(done)),
         deadline_ms_(here.net_loop().now_ms() + kAwaitDeletionsMs) {
@@ -95,7 +95,7 @@ class ErasureRequest : public std::enable_shared_from_this<ErasureRequest> {
     known = std::move(*reported);
   }
 
-  LoopContext& here_;
+  CoreLoop& here_;
   Done<ClusterErasureState> done_;
   std::uint64_t deadline_ms_;
   std::set<NodeId> available_;  // the nodes to which no call has failed
@@ -103,7 +103,7 @@ class ErasureRequest : public std::enable_shared_from_this<ErasureRequest> {
   RequiredDeletions required_;
 };
 
-void serve_erasure(LoopContext& here, NodeId node, bool start, Done<ClusterErasureState> done) {
+void serve_erasure(CoreLoop& here, NodeId node, bool start, Done<ClusterErasureState> done) {
   if (node != 0 && !here.image().find_node(node))
     return done(fail(ErrorCode::kUnknownNode, fmt::format("the cluster has no node {}", node)));
   const auto request = std::make_shared<ErasureRequest>(here, node, std::move(done));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/api/share_groups.h"
+#include "server/broker/assembly/coordinator_routing.h"
 #include "server/broker/calls/follow.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/group_coordinators.h"

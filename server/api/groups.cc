@@ -2,10 +2,12 @@
 
 #include <utility>
 
+#include "server/broker/assembly/coordinator_routing.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/group_coordinators.h"
 #include "server/broker/group/group_index.h"
 #include "server/broker/group/group_listing.h"
+#include "server/broker/group/group_positions.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/session/session.h"
 #include "server/core/group/group_settings.h"
@@ -70,7 +72,7 @@ class GroupLister : public std::enable_shared_from_this<GroupLister> {
 
   // Finds all unavailable coordinators together, because waiting for each would take too long.
   void skip(std::uint32_t partition) {
-    here_.node().group_positions.promptly(
+    here_.node().group_positions->promptly(
         here_, [self = shared_from_this(), partition](const KnownGroups& groups) {
           self->unavailable_ |= groups->missing;
           self->listing_.note = missing_groups_note(self->unavailable_.set(partition));

@@ -85,7 +85,7 @@ struct BehindInAll {
 
 std::vector<Behind> behind_on(CoreLoop& loop) {
   std::vector<Behind> found;
-  for (const auto& [id, partition] : loop.partitions()) {
+  for (const auto& [id, partition] : broker_of(loop).partitions()) {
     if (!partition->is_main()) continue;
     for (const auto& [subscription_id, subscription] : partition->subscriptions()) {
       const std::uint64_t lag = subscription->core().stats().lag;
@@ -139,7 +139,7 @@ void look_at(CoreLoop& loop, Part& part, const Keep& keep) {
 void look_at_groups(CoreLoop& loop, const GroupsByTopic& groups, Part& part, const Keep& keep) {
   ReadBudget reads;
   std::unordered_map<const GroupOnTopic*, LaggingSubscription*> entries;
-  for (const auto& [id, partition] : loop.partitions()) {
+  for (const auto& [id, partition] : broker_of(loop).partitions()) {
     const auto topic = loop.image().find_topic(partition->topic_id());
     if (!partition->is_main() || !topic) continue;
     reads.next_partition();
@@ -195,7 +195,7 @@ void lagging_here(CoreLoop& here, const std::shared_ptr<const Image>& /*image*/,
         }
         done(std::move(lagging));
       });
-  here.node().group_positions.promptly(
+  here.node().group_positions->promptly(
       here, [&here, parts, missing, all](const KnownGroups& groups) {
         *missing = groups->missing;
         for (std::size_t i = 0; i < parts->size(); ++i) {

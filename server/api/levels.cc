@@ -155,7 +155,7 @@ void set_retention(const Admission& admitted, std::optional<RetentionPolicy> pol
 
 Status check_cluster_administrator(Session& session, std::string_view what) {
   if (session.is_node()) return {};
-  Status may = session.loop().access().check(session, Right::kOperate, Place::cluster());
+  Status may = session.access().check(session, Right::kOperate, Place::cluster());
   if (!may)
     may.error().message.insert(0,
                                "only a cluster administrator can set " + std::string(what) + ": ");

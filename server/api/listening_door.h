@@ -20,6 +20,7 @@
 #include "protocol/net/local.h"
 #include "protocol/net/tcp.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/broker/session/access.h"
 #include "server/broker/session/door.h"
 
 namespace andyx::server {

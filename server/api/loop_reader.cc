@@ -97,13 +97,13 @@ bool LongPoll::LoopReader::needs_proof(const Target& target, const Partition& ma
 // Reads the target again after a proof, if open() has failed for the lack of one. The poll waits
 // for it as for a read from storage.
 void LongPoll::LoopReader::prove_main(std::uint32_t index, Report& report) {
-  Partition* const main = loop_.find_partition(targets_[index].id);
+  Partition* const main = broker_of(loop_).find_partition(targets_[index].id);
   if (main == nullptr || !check_serving(*main, targets_[index].epoch) ||
       !needs_proof(targets_[index], *main) ||
       std::exchange(targets_[index].has_asked_for_proof, true))
     return;
   report.storage_read_began = true;
-  loop_.main_proofs().prove(*main, [weak = weak_from_this(), index](const Status& proved) {
+  main->main_proofs().prove(*main, [weak = weak_from_this(), index](const Status& proved) {
     const auto self = weak.lock();
     if (!self) return;
     self->targets_[index].is_main_proved = proved.has_value();
@@ -115,7 +115,7 @@ void LongPoll::LoopReader::prove_main(std::uint32_t index, Report& report) {
 
 // Only the main may tell a consumer that its offset is out of range.
 Partition* LongPoll::LoopReader::open_follower(const Target& target, PolledPartition& polled) {
-  Partition* const replica = loop_.find_copy(target.id);
+  Partition* const replica = broker_of(loop_).find_copy(target.id);
   if (replica == nullptr || !replica->serves_as_follower() ||
       target.offset < replica->core().start_offset() ||
       target.offset > replica->core().end_offset()) {
@@ -136,7 +136,7 @@ bool LongPoll::LoopReader::should_redirect(const Target& target, Partition& part
   return target.follower != 0 && partition.is_main() &&
          target.offset <= partition.core().committed_offset() &&
          partition.replicated_log(false).heard_controller() &&
-         !holds(loop_.healing().damaged_copies(target.id), target.follower);
+         !holds(broker_of(loop_).healing().damaged_copies(target.id), target.follower);
 }
 
 Offset LongPoll::LoopReader::readable_end(const PolledPartition& polled) const {
@@ -165,7 +165,7 @@ void LongPoll::LoopReader::read(std::uint32_t index) {
   if (!target.watcher.expired()) partition->reader().watch(std::exchange(target.watcher, {}), 0);
   const Offset end = target.end = readable_end(report.polled);
   const std::size_t room = std::min(target.room, room_);
-  if (const RemoteRange& remote = partition->tier().remote();
+  if (const RemoteRange& remote = partition->location().remote();
       target.offset <= remote.end() && !remote.empty()) {
     partition->reader().tiered().pass(target.offset);
     if (target.offset < std::min(end, remote.end())) return read_tiered(index, *partition, report);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/api/loop_reader.h"
+#include "server/broker/assembly/broker_loop.h"
 
 namespace andyx::server {
 namespace {
@@ -210,7 +211,7 @@ void LongPoll::LoopReader::read_ahead() {
     const bool is_next = room >= kMinStorageReadBytes && target.offset < target.end &&
                          !target.is_tiered && !(rotates_ && target.is_served);
     Partition* const partition =
-        is_next || target.has_window ? loop_.find_copy(target.id) : nullptr;
+        is_next || target.has_window ? broker_of(loop_).find_copy(target.id) : nullptr;
     if (partition == nullptr) continue;
     PartitionReader& reader = partition->reader();
     if (target.has_window) reader.read_ahead().resume();

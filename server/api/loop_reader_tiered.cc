@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/api/loop_reader.h"
+#include "server/broker/assembly/broker_loop.h"
 
 namespace andyx::server {
 namespace {
@@ -60,7 +61,7 @@ void LongPoll::LoopReader::start_downloads() {
 void LongPoll::LoopReader::prefetch() {
   if (tiered_.size() > kMaxOpenBlocks / 2) return;
   for (const std::uint32_t index : std::exchange(tiered_, {})) {
-    if (Partition* const partition = loop_.find_copy(targets_[index].id))
+    if (Partition* const partition = broker_of(loop_).find_copy(targets_[index].id))
       partition->reader().tiered().prefetch(targets_[index].offset);
   }
 }
@@ -84,7 +85,7 @@ void LongPoll::LoopReader::download_ended(std::uint32_t index, Result<LogRun> ru
   const Offset end = readable_end(report.polled);
   if (!run || run->batches.empty() ||
       batch::read_header(run->batches.back().span())->end_offset() >=
-          partition->tier().remote().end())
+          partition->location().remote().end())
     --open_blocks_;
   if (run && room_ == 0 && bytes_ > 0) {
     report.has_more = true;

@@ -7,7 +7,9 @@
 #include "server/api/compaction.h"
 #include "server/api/read_budget.h"
 #include "server/broker/assembly/routing.h"
+#include "server/broker/group/group_coordinators.h"
 #include "server/broker/group/group_lag.h"
+#include "server/broker/group/group_positions.h"
 #include "server/broker/keys/partition_keys.h"
 #include "server/broker/log/visible_lag.h"
 #include "server/broker/loop/core_loop.h"
@@ -60,13 +62,13 @@ class Look {
   void run() {
     const std::uint64_t now_ms = net::boottime_ns() / 1'000'000, turned_ms = loop_.turned_ms();
     to_.connections = static_cast<std::uint32_t>(loop_.session_count());
-    to_.partitions = static_cast<std::uint32_t>(loop_.partitions().size());
+    to_.partitions = static_cast<std::uint32_t>(broker_of(loop_).partitions().size());
     to_.mailbox = loop_.net_loop().queued();
     to_.cached_bytes = loop_.cache_budget().used_bytes();
     to_.delay_ms = turned_ms != 0 && now_ms > turned_ms ? now_ms - turned_ms : 0;
     to_.counters = loop_.counters();
-    to_.transactions = loop_.groups().open_transactions();
-    for (const auto& [id, partition] : loop_.partitions()) {
+    to_.transactions = broker_of(loop_).groups().open_transactions();
+    for (const auto& [id, partition] : broker_of(loop_).partitions()) {
       // Followers report counts of 0, so that Prometheus sees the first increase after a failover.
       TopicMeasures& topic = measures_of(partition->topic_id());
       if (topic.topic && partition->is_main()) look_at(*partition, topic);
@@ -237,7 +239,7 @@ void measure(Admitted<Action::kMetrics> admitted, bool each_partition,
     std::erase_if(all->topics, [](const auto& each) { return each.second.topic == nullptr; });
     done(*all);
   });
-  here.node().group_positions.promptly(
+  here.node().group_positions->promptly(
       here, [&here, each_partition, all, keep](const KnownGroups& groups) {
         all->missing_group_coordinators = static_cast<std::uint32_t>(groups->missing.count());
         for (std::size_t i = 0; i < all->loops.size(); ++i) {

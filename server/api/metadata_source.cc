@@ -6,6 +6,7 @@
 
 #include "protocol/base/limits.h"
 #include "server/broker/calls/over_mains.h"
+#include "server/broker/loop/across_loops.h"
 #include "server/broker/session/session.h"
 #include "server/metadata/image_backup.h"
 

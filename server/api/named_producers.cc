@@ -6,8 +6,10 @@
 #include "protocol/base/try.h"
 #include "protocol/base/try_done.h"
 #include "server/api/released_calls.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/over_mains.h"
+#include "server/broker/loop/across_loops.h"
 #include "server/broker/session/session.h"
 
 namespace andyx::server {
@@ -60,9 +62,10 @@ Status check_resumed(const Topic& topic, const Opening& opening) {
 }
 
 void release(const Opening& opening, ProducerId id) {
-  opening.home->net_loop().post([home = opening.home, key = opening.key,
-                                 connection = opening.who.connection,
-                                 id] { home->producer_places().release(key, connection, id); });
+  opening.home->net_loop().post(
+      [home = opening.home, key = opening.key, connection = opening.who.connection, id] {
+        broker_of(*home).producer_places().release(key, connection, id);
+      });
 }
 
 // On the session's loop, when everything is done.
@@ -76,7 +79,7 @@ void opened(const Opening& opening, const ProducerOpened& producer, OpenDone don
 
 // On the home loop, when every loop has applied the epoch.
 void settle(Opening opening, const ProducerOpened& producer, OpenDone done) {
-  auto& places = opening.home->producer_places();
+  auto& places = broker_of(*opening.home).producer_places();
   if (!opening.single()) {
     opening.who.producer_id = producer.id;
     places.add(opening.key, opening.who);
@@ -221,8 +224,9 @@ void open_named_producer(Admitted<Action::kProducerOpen> admitted, NamedProducer
                   .resumed_epoch = request.resumed_epoch};
   opening.home->net_loop().post([opening = std::move(opening), done = std::move(done)]() mutable {
     if (opening.single()) {
-      auto taken =
-          opening.home->producer_places().take(opening.key, opening.who, opening.who.since_us);
+      auto taken = broker_of(*opening.home)
+                       .producer_places()
+                       .take(opening.key, opening.who, opening.who.since_us);
       if (!taken) return done(std::unexpected(taken.error()));
     }
     raise_epoch(std::move(opening), std::move(done));
@@ -237,8 +241,9 @@ void close_producer(Admitted<Action::kProducerClose> admitted, ProducerId id, St
   std::erase_if(producers, [&](const auto& one) { return one.producer_id == id; });
   producer.home->net_loop().post(
       [producer, session_id = admitted.session().id(), done = std::move(done)]() mutable {
-        producer.home->producer_places().release({producer.topic, producer.name}, session_id,
-                                                 producer.producer_id);
+        broker_of(*producer.home)
+            .producer_places()
+            .release({producer.topic, producer.name}, session_id, producer.producer_id);
         done({});
       });
 }
@@ -262,7 +267,7 @@ void describe(CoreLoop& here, const Topic& topic, Records records, Done<NamedPro
         NamedProducers out;
         for (const auto& record : records) {
           out.entries.push_back(
-              entry_of(*record, home.producer_places().connected({id, record->name})));
+              entry_of(*record, broker_of(home).producer_places().connected({id, record->name})));
         }
         done(std::move(out));
       });
@@ -333,13 +338,13 @@ void delete_producer_here(CoreLoop& here, const ProducerRequest& request, Status
   CoreLoop& home = producer_home(here.node(), **topic);
   home.net_loop().post([&home, path = (*topic)->name, key = ProducerKey{(*topic)->id, request.name},
                         done = std::move(done)]() mutable {
-    auto ids = home.producer_places().open_ids(key);
+    auto ids = broker_of(home).producer_places().open_ids(key);
     home.node().controller->propose(
         ProducerDeletion{std::move(path), key.name, ids},
         when_known(home, [&home, key, ids, done = std::move(done)](Status deleted) mutable {
           if (!deleted) return done(std::move(deleted));
           // Fenced at every main before the answer.
-          home.producer_places().forget(key, ids);
+          broker_of(home).producer_places().forget(key, ids);
           await_mains(home, key.topic, limits::kMainsAnswerMs, std::move(done));
         }));
   });

@@ -22,7 +22,7 @@ void look_at_node_here(CoreLoop& here, std::move_only_function<void(const NodeOv
   for (auto& loop : here.node().loops) {
     loop->net_loop().post([owner = loop.get(), loops, all] {
       (*loops)[owner->index()] = {static_cast<std::uint32_t>(owner->session_count()),
-                                  static_cast<std::uint32_t>(owner->partitions().size()),
+                                  static_cast<std::uint32_t>(broker_of(*owner).partitions().size()),
                                   owner->net_loop().queued(), owner->cache_budget().used_bytes()};
     });
   }

@@ -28,7 +28,7 @@ void with_serving_partition(const Admission& admitted, PartitionAtEpoch wanted, 
           return done(std::unexpected(serving.error()));
         if (!wanted.must_be_current) return work(**found, std::move(done));
         Partition& partition = **found;
-        partition.loop().main_proofs().prove(
+        partition.main_proofs().prove(
             partition, [&partition, done = std::move(done),
                         work = std::move(work)](const Status& proved) mutable {
               if (!proved) return done(fail(ErrorCode::kNotMain, proved.error().message));
@@ -75,7 +75,7 @@ void describe_offsets(const Admitted<Action::kOffsetList>& admitted, PartitionAt
                              .end = core.end_offset(),
                              .epoch = core.epoch(),
                              .epochs = found.replicated_log(false).copy().epochs,
-                             .local_start = found.tier().local_start(),
+                             .local_start = found.location().local_start(),
                              .uploaded = found.topic().effective.tiering.enabled
                                              ? std::optional(found.tier().uploaded_offset())
                                              : std::nullopt});
@@ -101,7 +101,7 @@ void list_kafka_producers(const Admitted<Action::kProducerList>& admitted, std::
     return done(fail(ErrorCode::kUnknownPartition, "there is no such partition"));
   CoreLoop& owner = admitted.loop().node().loop_of(record->partition_id);
   owner.run_or_post([&owner, id = record->partition_id, done = std::move(done)]() mutable {
-    const Partition* const replica = owner.find_copy(id);
+    const Partition* const replica = broker_of(owner).find_copy(id);
     if (replica == nullptr)
       return done(fail(ErrorCode::kNotMain, "this node has no replica of the partition"));
     if (replica->is_main() && !replica->serving())
@@ -149,7 +149,7 @@ void delete_messages(const Admitted<Action::kTopicPurge>& admitted, std::uint32_
                                           found.describe(), *before, committed)));
         }
         delete_when_stable(std::make_shared<PendingDeletion>(PendingDeletion{
-            .partition = found.shared_from_this(),
+            .partition = found.self(),
             .before = before.value_or(committed),
             .may_stop_short = !before,
             .deadline_ms =

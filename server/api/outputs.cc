@@ -8,7 +8,7 @@
 #include "protocol/base/try.h"
 #include "protocol/base/try_done.h"
 #include "server/api/append.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/memory/waiting_memory.h"
 #include "server/broker/schemas/loop_schemas.h"
 #include "server/broker/session/session.h"
@@ -65,9 +65,9 @@ void admit_verified_outputs(CoreLoop& here, std::uint64_t session_id, std::span<
         .partition = output.target.partition, .header = output.header, .batch = output.batch};
     ANDYX_TRY_DONE(done, check_append(here, topic, request));
     if (topic->effective.schema_validation == SchemaValidation::kOff ||
-        here.schemas().validation.passes_immediately(session_id, *topic, request))
+        broker_of(here).schemas().validation.passes_immediately(session_id, *topic, request))
       continue;
-    return here.schemas().validation.add(
+    return broker_of(here).schemas().validation.add(
         session_id, topic, std::move(request),
         [&here, session_id, rest,
          done = std::move(done)](const std::expected<AppendRequest, AppendRefusal>& valid) mutable {

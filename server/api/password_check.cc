@@ -9,7 +9,7 @@
 #include "protocol/auth/scram.h"
 #include "protocol/text/encodings.h"
 #include "server/api/password_hasher.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/session/session.h"
 
 namespace andyx::server {
@@ -64,7 +64,8 @@ class PasswordCheck : public std::enable_shared_from_this<PasswordCheck> {
     if (session == nullptr || !client_key) {
       // A client that did not get an immediate response has learned that its password is not in
       // the cache. This is a guess, and is throttled like one.
-      loop_.failed_attempts().failed(host_ + ' ' + name_, loop_.net_loop().now_ms());
+      broker_of(loop_).sessions().failed_attempts.failed(host_ + ' ' + name_,
+                                                         loop_.net_loop().now_ms());
       if (session != nullptr) done_(std::unexpected(client_key.error()));
       return;
     }

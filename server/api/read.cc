@@ -36,7 +36,7 @@ void read(Admitted<Action::kRead> admitted, const ReadRequest& request, Done<Bat
                    if (wanted.offset <= main.core().committed_offset())
                      return main.reader().client_reads().read(wanted, std::move(done));
                    // If another node has become the main, the offset may be valid there.
-                   main.loop().main_proofs().prove(
+                   main.main_proofs().prove(
                        main, [&main, wanted, done = std::move(done)](const Status& proved) mutable {
                          if (!proved) return done(std::unexpected(proved.error()));
                          main.reader().client_reads().read(wanted, std::move(done));
@@ -74,16 +74,15 @@ void resolve_offset(Partition& main, const protocol::Start& at, Done<FoundOffset
     return done(FoundOffset{end, main.core().start_offset(), end});
   }
   auto shared = std::make_shared<Done<FoundOffset>>(std::move(done));
-  main.reader().resolve(
-      at.kind(), at.value(), [shared, keep = main.shared_from_this()](Result<Offset> offset) {
-        if (!offset) return (*shared)(std::unexpected(offset.error()));
-        keep->reader().client_reads().find_visible_end(
-            [shared, keep, offset = *offset, blocking = blocking_producer(*keep)](Offset end) {
-              const Offset start = keep->core().start_offset();
-              end = std::max(start, end);
-              (*shared)(FoundOffset{std::clamp(offset, start, end), start, end, blocking});
-            });
-      });
+  main.reader().resolve(at.kind(), at.value(), [shared, keep = main.self()](Result<Offset> offset) {
+    if (!offset) return (*shared)(std::unexpected(offset.error()));
+    keep->reader().client_reads().find_visible_end(
+        [shared, keep, offset = *offset, blocking = blocking_producer(*keep)](Offset end) {
+          const Offset start = keep->core().start_offset();
+          end = std::max(start, end);
+          (*shared)(FoundOffset{std::clamp(offset, start, end), start, end, blocking});
+        });
+  });
 }
 
 }  // namespace
@@ -98,7 +97,7 @@ void look_up_here(CoreLoop& here, const LookupRequest& request, Done<FoundOffset
                    const ReplicationControl* const control = main.loop().node().replication;
                    if (!main.serving() || (control != nullptr && control->are_others_down()))
                      return resolve_offset(main, at, std::move(done));
-                   main.loop().main_proofs().prove(
+                   main.main_proofs().prove(
                        main, [&main, at, done = std::move(done)](const Status& proved) mutable {
                          if (!proved) return done(std::unexpected(proved.error()));
                          resolve_offset(main, at, std::move(done));

@@ -79,7 +79,7 @@ class Resolving : public std::enable_shared_from_this<Resolving> {
  public:
   Resolving(Partition& dead, std::shared_ptr<const Topic> source, DeadLetterRequest request,
             Done<DeadLettersResolved> done)
-      : dead_(dead.shared_from_this()),
+      : dead_(dead.self()),
         source_(std::move(source)),
         request_(std::move(request)),
         done_(std::move(done)) {

@@ -7,8 +7,8 @@
 #include <string>
 #include <utility>
 #include <vector>
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/calls/follow.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/connection_memory.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/schemas/loop_schemas.h"
@@ -73,7 +73,7 @@ class RegistryWork : public std::enable_shared_from_this<RegistryWork> {
   void enqueue() {
     // The charge of the admission would hold up producers while the request waits for its turn.
     memory_ = loop_.node().memory.charge(MemoryKind::kThrottled, request_.content.size());
-    auto& sessions = loop_.schemas().requesting_sessions;
+    auto& sessions = broker_of(loop_).schemas().requesting_sessions;
     if (sessions.count(session_id_) >= kMaxRegistryRequestsPerSession ||
         (memory_.bytes() > ConnectionMemory::kSmallRequestBytes &&
          loop_.node().governor->limits_throttled_requests()))
@@ -98,7 +98,7 @@ class RegistryWork : public std::enable_shared_from_this<RegistryWork> {
   }
 
   void evaluate() {
-    loop_.schemas().requests.add(
+    broker_of(loop_).schemas().requests.add(
         std::string(tenant_in(request_.name_space)),
         [self = shared_from_this(), image = loop_.image_pointer(),
          queued_ms = net::boottime_ms()]() mutable {

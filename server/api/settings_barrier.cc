@@ -9,9 +9,11 @@
 #include <utility>
 
 #include "protocol/base/count_text.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/calls/shared_call.h"
+#include "server/broker/replica/partition.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/protection.h"
 
@@ -33,7 +35,7 @@ void check_barrier_from(Node& node, std::size_t index, SettingsBarrier barrier,
         for (SettingsBarrier::Entry& entry : checked.entries) {
           if (&loop.node().loop_of(entry.partition) != &loop) continue;
           // A new main can still copy messages from its predecessor until it serves.
-          const Partition* const partition = loop.find_partition(entry.partition);
+          const Partition* const partition = broker_of(loop).find_partition(entry.partition);
           if (partition == nullptr || !partition->serving()) continue;
           entry.end = std::min(entry.end, partition->core().end_offset());
           if (partition->core().committed_offset() >= entry.end) entry.end = kBarrierPassed;

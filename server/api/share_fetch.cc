@@ -91,7 +91,7 @@ bool ShareStreams::is_new_error(ErrorCode code) {
 
 void ShareStreams::close_at_partition(std::uint32_t number, const Session::Stream& stream) const {
   stream.owner->run_or_post([stream, key = key_of(number)] {
-    Partition* const partition = stream.owner->find_partition(stream.partition);
+    Partition* const partition = broker_of(*stream.owner).find_partition(stream.partition);
     if (partition == nullptr) return;
     if (auto* subscription = partition->subscriptions().find(stream.subscription))
       subscription->close_stream(key);

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "server/broker/calls/follow.h"
-#include "server/broker/loop/join_outcomes.h"
+#include "server/broker/loop/across_loops.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/group/group_settings.h"
 #include "server/core/metadata/share_subscription.h"

@@ -11,6 +11,7 @@
 #include "server/api/at_position.h"
 #include "server/api/group_changes.h"
 #include "server/api/released_calls.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/ask_mains.h"
 #include "server/broker/calls/follow.h"
 #include "server/broker/group/group_lag.h"
@@ -118,7 +119,7 @@ void look_at_consumers(CoreLoop& here, const Describing& to, const std::shared_p
   if (!to->has_native_consumers()) return;
   CoreLoop& coordinator = coordinator_loop(here.node(), *to->topic, *to->record);
   coordinator.net_loop().post([&coordinator, to, keep] {
-    to->consumers = view_of(coordinator.find_coordinator(to->record->id));
+    to->consumers = view_of(broker_of(coordinator).coordinators().find(to->record->id));
   });
 }
 
@@ -356,7 +357,7 @@ void list_subscriptions(Admitted<Action::kSubscriptionList> admitted,
   const auto found = admitted.image().topic_named(admitted.resource().path);
   if (!found) return done(std::unexpected(found.error()));
   CoreLoop& here = admitted.loop();
-  here.node().group_positions.recent(
+  here.node().group_positions->recent(
       here, [&here, topic = *found, done = std::move(done)](const KnownGroups& groups) mutable {
         SubscriptionsOfTopic list{
             .topic = topic, .records = {}, .note = missing_groups_note(groups->missing)};

@@ -6,6 +6,7 @@
 #include "server/api/at_position.h"
 #include "server/api/offsets.h"
 #include "server/api/released_calls.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/ask_mains.h"
 #include "server/broker/calls/follow.h"
 #include "server/broker/keys/partition_keys.h"
@@ -27,10 +28,10 @@ PartitionDescription describe(Partition& partition) {
           partition.replica_offsets(),
           lost.count(),
           lost.ranges(),
-          partition.loop().healing().damaged_copies(partition.id()),
+          broker_of(partition.loop()).healing().damaged_copies(partition.id()),
           partition.cursor_log().expired_dead_letters().count,
           partition.retention().held_back_by(),
-          partition.tier().local_start() - partition.core().start_offset(),
+          partition.location().local_start() - partition.core().start_offset(),
           partition.tier().uploaded_offset(),
           partition.tier().remote_bytes(),
           partition.topic().effective.key_index

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/base/log.h"
+#include "server/broker/assembly/coordinator_routing.h"
 #include "server/broker/calls/markers.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/session/session.h"

@@ -39,7 +39,7 @@ Grants with_acl_namespaces(const Image& image, const std::string& name, Grants g
 }
 
 Status check(Session& session, const Checked& checked) {
-  Status may = session.loop().access().check_users(session, checked.grants, checked.otherwise);
+  Status may = session.access().check_users(session, checked.grants, checked.otherwise);
   if (may && checked.quotas) may = check_quotas(session);
   return may;
 }

@@ -13,7 +13,7 @@ Result<std::unique_ptr<HttpService>> HttpService::start(Node& node, HealthListen
   auto loop = net::Loop::create();
   if (!loop) return std::unexpected(loop.error());
   std::unique_ptr<HttpService> service(new HttpService(
-      *listener, std::make_unique<CoreLoop>(node, node.config.cores, std::move(*loop))));
+      *listener, std::make_unique<BrokerLoop>(node, node.config.cores, std::move(*loop))));
   net::Promise<Status> opened;
   http::HttpDoor* door = nullptr;
   service->loop_->net_loop().post([&, core = service->loop_.get()] {
@@ -33,7 +33,7 @@ Result<std::unique_ptr<HttpService>> HttpService::start(Node& node, HealthListen
   return service;
 }
 
-HttpService::HttpService(HealthListener& listener, std::unique_ptr<CoreLoop> loop)
+HttpService::HttpService(HealthListener& listener, std::unique_ptr<BrokerLoop> loop)
     : listener_(listener),
       loop_(std::move(loop)),
       gateway_(std::make_unique<http::Gateway>(loop_->node(), *loop_)),

@@ -7,7 +7,7 @@
 
 #include "protocol/net/threads.h"
 #include "server/app/health_listener.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/http/gateway.h"
 
 namespace andyx::server {
@@ -28,10 +28,10 @@ class HttpService {
   void disconnect_clients(const Error& why) { loop_->disconnect_clients(why); }  // any thread
 
  private:
-  HttpService(HealthListener& listener, std::unique_ptr<CoreLoop> loop);
+  HttpService(HealthListener& listener, std::unique_ptr<BrokerLoop> loop);
 
   HealthListener& listener_;
-  const std::unique_ptr<CoreLoop> loop_;
+  const std::unique_ptr<BrokerLoop> loop_;
   std::unique_ptr<http::Gateway> gateway_;
   net::Thread thread_;
 };

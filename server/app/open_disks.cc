@@ -397,7 +397,7 @@ Result<std::vector<DiskIndex>> open_disks(Node& node, std::shared_ptr<NodeStorag
   auto given_up = opener->start(report);
   ANDYX_TRY(given_up);
   node.disk_commands = std::make_shared<DiskCommands>(
-      node, [opener](const std::string& path) { return opener->add(path); });
+      node, disks_of, [opener](const std::string& path) { return opener->add(path); });
   return given_up;
 }
 

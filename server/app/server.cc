@@ -319,7 +319,7 @@ Status Server::start_controller() {
     parts_->start([this](const Error& error) { registration_->reject(error); },
                   [this](const Error& why) {
                     if (!loops_listen_) return;
-                    for (auto& each : node_.loops) each->disconnect_clients(why);
+                    for (auto& each : node_.loops) broker_of(*each).disconnect_clients(why);
                     if (http_) http_->disconnect_clients(why);
                   });
   });
@@ -403,7 +403,7 @@ void Server::publish(std::shared_ptr<const Image> image) {
   parts_->image(image);
   if (!loops_listen_) return;
   for (auto& loop : node_.loops) {
-    loop->net_loop().post([loop = loop.get(), image] { loop->apply_image(image); });
+    loop->net_loop().post([loop = &broker_of(*loop), image] { loop->apply_image(image); });
   }
   if (http_) http_->image(image);
 }
@@ -417,7 +417,7 @@ void Server::send_clients_away() {
       "has stopped on this node");
   node_.stopping = true;
   for (auto& loop : node_.loops) {
-    loop->net_loop().post([loop = loop.get()] {
+    loop->net_loop().post([loop = &broker_of(*loop)] {
       loop->send_away({ErrorCode::kShuttingDown, "this node no longer receives metadata updates"});
     });
   }
@@ -457,14 +457,16 @@ Status Server::start_loops() {
   for (std::uint32_t index = 0; index < node_.config.cores; ++index) {
     auto loop = net::Loop::create();
     if (!loop) return std::unexpected(loop.error());
-    node_.loops.push_back(std::make_unique<CoreLoop>(node_, index, std::move(*loop)));
+    node_.loops.push_back(std::make_unique<BrokerLoop>(node_, index, std::move(*loop)));
   }
   node_.activity = std::make_shared<ActivityRecorder>(node_.config);
+  BrokerLoop& sampling = broker_of(*node_.loops.front());
+  sampling.set_sampler([this, &sampling] { node_.activity->tick(sampling); });
   const std::vector<NativeDoor*> doors = NativeDoor::open(node_);
   const std::vector<kafka::KafkaDoor*> kafka_doors = kafka::KafkaDoor::open(node_);
   for (auto& loop : node_.loops) {
     loop_threads_.emplace_back("andyx-loop-" + std::to_string(loop->index()),
-                               [loop = loop.get()] { loop->run(); });
+                               [loop = &broker_of(*loop)] { loop->run(); });
   }
   node_.producer_ids.start(*controller_, *node_.shard, *node_.read_pool,
                            !registration_->is_alone());
@@ -485,8 +487,9 @@ Status Server::start_loops() {
     for (auto& loop : node_.loops) {
       const net::Promise<Status> promise;
       opened.push_back(promise);
-      loop->net_loop().post(
-          [loop = loop.get(), first, promise] { promise.set(loop->open_partitions(first)); });
+      loop->net_loop().post([loop = &broker_of(*loop), first, promise] {
+        promise.set(loop->open_partitions(first));
+      });
     }
     return first;
   });
@@ -501,7 +504,7 @@ Status Server::start_loops() {
   node_.disks->release_unclaimed([this](PartitionId id) {
     return registration_->is_alone() || node_.kept_logs.contains(data_log(id));
   });
-  disk_mover_ = std::make_unique<DiskMover>(node_);
+  disk_mover_ = std::make_unique<DiskMover>(node_, disks_of);
   node_.disk_commands->start();
   // A node that waits for others to join keeps clients out until then.
   if (!entry_->forming()) release_hold();
@@ -602,7 +605,7 @@ void Server::drain_loops() {
     const net::Promise<> promise;
     drained.push_back(promise);
     loop->net_loop().post(
-        [loop = loop.get(), promise] { loop->drain([promise] { promise.set(); }); });
+        [loop = &broker_of(*loop), promise] { loop->drain([promise] { promise.set(); }); });
   }
   auto deadline = net::steady_now() + kDrainTime;
   for (auto& one : drained) {
@@ -615,8 +618,9 @@ void Server::drain_loops() {
   for (auto& loop : node_.loops) {
     const net::Promise<> promise;
     closed.push_back(promise);
-    loop->net_loop().post(
-        [loop = loop.get(), promise] { loop->close_sessions([promise] { promise.set(); }); });
+    loop->net_loop().post([loop = &broker_of(*loop), promise] {
+      loop->close_sessions([promise] { promise.set(); });
+    });
   }
   for (auto& one : closed) one.wait_until(deadline + std::chrono::seconds(1));
 }
@@ -628,7 +632,7 @@ void Server::stop_threads() {
     stopped.wait_for(std::chrono::seconds(1));
   }
   if (http_) http_->stop();
-  for (auto& loop : node_.loops) loop->stop();
+  for (auto& loop : node_.loops) broker_of(*loop).stop();
   for (auto& thread : loop_threads_) thread.join();
   loop_threads_.clear();
   if (control_thread_.joinable()) {
@@ -682,7 +686,7 @@ Status Server::stop() {
   // The loops' write queues are told of what is still under way, so they end after the shard.
   auto closed = node_.shard ? node_.shard->close() : Status{};
   if (http_) http_->release();
-  for (auto& loop : node_.loops) loop->release();
+  for (auto& loop : node_.loops) broker_of(*loop).release();
   http_.reset();
   health_.reset();
   node_.loops.clear();

@@ -11,9 +11,10 @@
 #include <utility>
 #include <vector>
 #include "protocol/base/try.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/group/group_coordinator.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/group/group_coordinators.h"
 #include "server/broker/replica/partition.h"
 
 namespace andyx::server {
@@ -55,8 +56,8 @@ std::vector<std::shared_ptr<GroupCoordinator>> coordinators_on(CoreLoop& loop) {
   std::vector<std::shared_ptr<GroupCoordinator>> found;
   if (const auto topic = loop.image().group_topic()) {
     for (const PartitionRecord& record : topic->partitions()) {
-      if (Partition* main = loop.find_partition(record.partition_id))
-        found.push_back(loop.groups().of(*main));
+      if (Partition* main = broker_of(loop).find_partition(record.partition_id))
+        found.push_back(broker_of(loop).groups().of(*main));
     }
   }
   return found;
@@ -145,7 +146,7 @@ void BackupAgent::run_step(CoreLoop& loop, BackupStep step, Cut* cut,
     for (const auto& coordinator : coordinators_on(loop))
       part.coordinators += coordinator->resume_commits(cut->id) ? 1 : 0;
   } else {
-    for (const auto& [id, partition] : loop.partitions()) {
+    for (const auto& [id, partition] : broker_of(loop).partitions()) {
       if (partition->serving()) visit_main(*partition, step, cut, part);
     }
   }
@@ -153,7 +154,7 @@ void BackupAgent::run_step(CoreLoop& loop, BackupStep step, Cut* cut,
   BackupResponse& all = gathering->response;
   all.version = std::max(all.version, loop.image().position);
   all.coordinators += part.coordinators;
-  if (step == BackupStep::kRecordEnds) loop.restores().list(all.restoring);
+  if (step == BackupStep::kRecordEnds) broker_of(loop).restores().list(all.restoring);
   all.state.pending_bytes += part.state.pending_bytes;
   all.mains.insert(all.mains.end(), part.mains.begin(), part.mains.end());
 }

@@ -271,7 +271,7 @@ void BackupMonitor::tick() {
 // Version 0.4.0 knows this step too, and reports no failures.
 void BackupMonitor::poll_brokers() {
   if (!is_controller()) return;
-  LoopContext& loop = *node_.loops.front();
+  CoreLoop& loop = *node_.loops.front();
   ask_each(loop, backup_call(), online_brokers(loop.image()), {.step = BackupStep::kPendingBytes},
            [this, poll = ++polls_](const Responses<BackupResponse>& responses) {
              if (poll < last_answered_poll_) return;

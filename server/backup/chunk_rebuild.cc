@@ -11,7 +11,7 @@
 #include "server/backup/log_upload.h"
 #include "server/backup/object_check.h"
 #include "server/backup/upload_queue.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/replica/partition.h"
 #include "server/broker/source/remote_storage.h"
@@ -81,8 +81,7 @@ Result<bool> write_chunk_again(ObjectStore& store, ChunkCache& cache, const LogS
   return true;
 }
 
-void serve_chunk_rebuild(LoopContext& here, const BackupRequest& request,
-                         Done<BackupResponse> done) {
+void serve_chunk_rebuild(CoreLoop& here, const BackupRequest& request, Done<BackupResponse> done) {
   if (request.logs.size() != 1)
     return done(fail(ErrorCode::kBadArgument, "the request does not name exactly one chunk"));
   Done<BackupResponse> respond = [&here,
@@ -93,12 +92,12 @@ void serve_chunk_rebuild(LoopContext& here, const BackupRequest& request,
   };
   CoreLoop& loop = here.node().loop_of(request.logs.front().partition);
   loop.net_loop().post([&loop, wanted = request.logs.front(), then = std::move(respond)]() mutable {
-    Partition* const main = loop.find_partition(wanted.partition);
+    Partition* const main = broker_of(loop).find_partition(wanted.partition);
     if (main == nullptr || !main->serving())
       return then(fail(ErrorCode::kNotMain, "its partition is offline or has changed its main",
                        "If this persists, run andyx-cli cluster status."));
     loop.off_loop(
-        [&node = loop.node(), wanted, tiered_end = main->tier().remote().end(),
+        [&node = loop.node(), wanted, tiered_end = main->location().remote().end(),
          last = std::move(then)]() mutable { last(rebuild_chunk(node, wanted, tiered_end)); },
         &loop.node().remote->readers, true);
   });

@@ -12,7 +12,7 @@ namespace andyx::server {
 
 class ChunkCache;
 class LogSource;
-class LoopContext;
+class CoreLoop;
 class ObjectStore;
 
 // Writes the chunk and its index. Returns false if the index is lost, or if a block is intact
@@ -21,7 +21,6 @@ Result<bool> write_chunk_again(ObjectStore& store, ChunkCache& cache, const LogS
                                const ChunkSpan& chunk);
 
 // Serves BackupStep::kRebuildChunk on the main of the partition.
-void serve_chunk_rebuild(LoopContext& here, const BackupRequest& request,
-                         Done<BackupResponse> done);
+void serve_chunk_rebuild(CoreLoop& here, const BackupRequest& request, Done<BackupResponse> done);
 
 }  // namespace andyx::server

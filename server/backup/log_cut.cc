@@ -23,7 +23,7 @@ LogCut record_positions(Partition& partition) {
   if (!topic.internal() && !topic.effective.compaction.enabled())
     cut.local_from =
         std::min(partition.core().committed_offset(), partition.due_index().oldest_delayed());
-  cut.remote = tier.remote();
+  cut.remote = partition.location().remote();
   if (tier.backed_up()) cut.adopted = tier.backed_up()->chunks;
   cut.positions = {.due_removed = partition.due_index().removed_to(),
                    .changes = partition.cursor_log().states(),

@@ -10,6 +10,8 @@
 
 namespace andyx::server {
 
+class Partition;
+
 struct LogCut {
   PartitionId partition = 0;
   std::string name;

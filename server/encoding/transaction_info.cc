@@ -2,6 +2,7 @@
 
 #include "server/api/transactions.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/encoding/descriptions.h"
 
 namespace andyx::server {

@@ -8,7 +8,7 @@
 #include "protocol/frame/foreign_protocol.h"
 #include "protocol/frame/frame_verify.h"
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/native/handlers.h"
 #include "server/native/native_door.h"
 #include "server/native/requests.h"
@@ -44,7 +44,7 @@ ClientConnection::ClientConnection(NativeDoor& door, std::uint64_t id,
       connection_(std::make_unique<link::FrameConnection>(std::move(connection), *this,
                                                           limits::kMaxRequestBytesBeforeHello)),
       pushed_(std::make_shared<PushedFrames>(door, id)),
-      session_(loop_, id, connection_->peer(), pushed_),
+      session_(broker_of(loop_).sessions(), id, connection_->peer(), pushed_),
       memory_(session_, *this),
       opened_ms_(loop_.net_loop().now_ms()) {}
 

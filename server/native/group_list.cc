@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "server/broker/assembly/coordinator_routing.h"
 #include "server/broker/calls/broker_calls.h"
 #include "server/broker/group/group_listing.h"
 #include "server/core/group/group_record.h"

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/base/log.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/native/requests.h"
 
 namespace andyx::server {
@@ -13,7 +14,7 @@ std::vector<NativeDoor*> NativeDoor::open(Node& node) {
   for (auto& loop : node.loops) {
     std::unique_ptr<NativeDoor> door(new NativeDoor(*loop));
     doors.push_back(door.get());
-    loop->add_door(std::move(door));
+    broker_of(*loop).add_door(std::move(door));
   }
   const auto all = std::make_shared<const Doors>(doors);
   for (NativeDoor* door : doors) door->all_ = all;

@@ -10,6 +10,7 @@
 #include "protocol/link/frame_connection.h"
 #include "protocol/net/certified.h"
 #include "server/broker/loop/node.h"
+#include "server/broker/session/authentication.h"
 #include "server/cluster/clock_watch.h"
 #include "server/cluster/introductions.h"
 #include "server/native/reply.h"

@@ -17,6 +17,7 @@ import determinism
 PROTOCOL = ["protocol/link", "protocol/tls", "protocol/net", "protocol/auth", "protocol/filter", "protocol/frame", "protocol/batch", "protocol", "protocol/base", "protocol/text"]
 # What the server answers by HTTP with: a client of its own, and the JSON that it shares with the command line.
 ANSWERS = ["clients/text", "clients/cpp/src", "clients/cpp/include/andyx"]
+BROKER = ["activity", "assembly", "replica", "group", "compaction", "tiering", "keys", "subscription", "schemas", "log", "replication", "disks", "source", "memory", "session", "calls", "loop"]
 SERVER = [
     "server",  # main.cc
     "server/app",
@@ -34,7 +35,7 @@ SERVER = [
     "server/encoding",
     "server/api",
     "server/backup",
-    "server/broker",
+    *(f"server/broker/{folder}" for folder in BROKER),
     "server/registry",
     "server/cluster",
     "server/stores",
@@ -68,12 +69,11 @@ CLIENT = [*ANSWERS, *PROTOCOL]
 MIRROR = ["tools/mirror", "tools/mirror/source", "tools/mirror/core", "server/kafka/wire", "server/core/batch", *CLIENT]
 # These are siblings: none includes another, whatever their order above.
 FRONTENDS = ("server/native/", "server/kafka/", "server/http/")
-# These folders and server/broker call each other, so they form one layer.
-BROKER_PARTS = ["server/broker/activity", "server/broker/assembly", "server/broker/calls", "server/broker/compaction", "server/broker/disks", "server/broker/group", "server/broker/keys", "server/broker/log", "server/broker/loop", "server/broker/memory", "server/broker/replica", "server/broker/replication", "server/broker/schemas", "server/broker/session", "server/broker/source", "server/broker/subscription", "server/broker/tiering"]
-STORAGE_PARTS = ["storage/index", "storage/space"]  # likewise, with storage
+# These folders and their parent call each other, so they form one layer.
+STORAGE_PARTS = ["storage/index", "storage/space"]
 HTTP_PARTS = ["server/http/admin", "server/http/listener", "server/http/messages", "server/http/status"]
 FORMAT_PARTS = ["protocol/formats/avro", "protocol/formats/json_schema", "protocol/formats/protobuf"]
-PARTS = BROKER_PARTS + STORAGE_PARTS + HTTP_PARTS + FORMAT_PARTS
+PARTS = STORAGE_PARTS + HTTP_PARTS + FORMAT_PARTS
 
 # The only server files that may use the embedded client, which is how HTTP reaches the messages on other nodes.
 # Everything else calls server/api, and may use only the client's values and their text.
@@ -174,7 +174,13 @@ def main() -> int:
     stamp = stamp.absolute()
     os.chdir(sys.argv[1])
     seen = ["tools/support/determinism.py"]
-    faults = []
+    broker = pathlib.Path("server/broker")
+    seen.append(str(broker))
+    faults = [
+        f"{path}: is in no layer of the broker (see tools/support/floors.py)"
+        for path in sorted(broker.rglob("*"))
+        if path.suffix in (".h", ".cc") and str(path.parent) not in SERVER
+    ]
     for tower, folders in ((SERVER, SERVER + PARTS), (CLIENT, CLIENT), (MIRROR, MIRROR[:3])):
         for folder in dict.fromkeys(folders):
             seen.append(folder)  # a new file changes its folder

@@ -4,9 +4,9 @@
 #include <set>
 
 #include "server/base/memory_limit.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/group/group_lag.h"
 #include "server/broker/log/visible_lag.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/replica/partition.h"
 
 namespace andyx::server {
@@ -76,7 +76,7 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
   void run(const KnownGroups& groups) {
     for (auto& [id, counts] : loop_.topic_counters().all()) take_counts(id, counts);
     previous_ = std::exchange(positions_, {});
-    for (const auto& [id, partition] : loop_.partitions()) pending_.push_back(id);
+    for (const auto& [id, partition] : broker_of(loop_).partitions()) pending_.push_back(id);
     sample_partitions(groups);
   }
 
@@ -84,7 +84,7 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
   // Continues at the next short tick, so that many readers do not delay its clients.
   void sample_partitions(const KnownGroups& groups) {
     for (std::size_t visits = 0; !pending_.empty() && visits < kMaxVisitsPerTurn; ++visits) {
-      Partition* const partition = loop_.find_partition(pending_.back());
+      Partition* const partition = broker_of(loop_).find_partition(pending_.back());
       pending_.pop_back();
       if (partition == nullptr || partition->topic().internal()) continue;
       for (const auto& [reader, subscription] : partition->subscriptions()) {
@@ -152,7 +152,7 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
       const auto messages = static_cast<float>(now.oldest - from);
       const float average_bytes =
           static_cast<float>(partition.stored_bytes() +
-                             partition.tier().source().remote().estimate_bytes_from(start)) /
+                             partition.location().source().remote().estimate_bytes_from(start)) /
           static_cast<float>(end - start);
       readers_[{partition.topic_id(), reader}].add(
           {.messages_out = messages, .bytes_out = messages * average_bytes});
@@ -230,7 +230,7 @@ void ActivityRecorder::tick(CoreLoop& first) {
   if (sampling_ || end_ms == sampled_ms_ || first.draining()) return;
   sampling_ = true;
   sampled_ms_ = end_ms;
-  first.node().group_positions.recent(first, [this, &first, end_ms](KnownGroups groups) {
+  first.node().group_positions->recent(first, [this, &first, end_ms](KnownGroups groups) {
     groups_ = std::move(groups);
     if (!first.draining()) sample(first, end_ms);
   });

@@ -46,7 +46,7 @@ void survey_partition(Partition& partition, const GroupsByTopic& groups, StatesB
     const SubscriptionCore& core = subscription->core();
     ActivityState& state = count_in(reader, core.stats().lag > 0 ? subscription->blocked() : "");
     if (subscription->record().coordinator == partition.index()) {
-      if (const Coordinator* coordinator = partition.loop().find_coordinator(reader))
+      if (const Coordinator* coordinator = broker_of(partition.loop()).coordinators().find(reader))
         state.consumers += static_cast<std::uint32_t>(coordinator->core().consumers().size());
     }
     measure_subscription_lag(partition, reader, add_lag_to(state, subscription->record().name));
@@ -88,10 +88,10 @@ void survey_node(CoreLoop& here, const ActivityQuery& query,
       here, [asked, parts, history = node.activity->history(), done = std::move(done)]() mutable {
         done(report_of_states(*parts, *asked, *history));
       });
-  node.group_positions.promptly(here, [&node, asked, parts, keep](const KnownGroups& groups) {
+  node.group_positions->promptly(here, [&node, asked, parts, keep](const KnownGroups& groups) {
     for (const auto& loop : node.loops) {
       loop->net_loop().post([&owner = *loop, groups, asked, parts, keep] {
-        for (const auto& [id, partition] : owner.partitions()) {
+        for (const auto& [id, partition] : broker_of(owner).partitions()) {
           if (partition->is_main() &&
               std::ranges::binary_search(asked->topics, partition->topic_id()))
             survey_partition(*partition, *groups, (*parts)[owner.index()], keep);

@@ -1,14 +1,11 @@
 // Defines the calls of broker_calls.h, and the frames that carry bytes.
 #include "protocol/base/try.h"
 #include "protocol/base/try_done.h"
+#include "server/broker/assembly/coordinator_routing.h"
+#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/calls/markers.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/calls/shared_call.h"
-#include "server/broker/calls/transaction_calls.h"
-#include "server/broker/group/group_listing.h"
-#include "server/broker/replica/partition.h"
-#include "server/broker/subscription/subscription_start.h"
 #include "server/core/group/group_record.h"
 #include "server/core/transaction/transaction_table.h"
 
@@ -65,24 +62,6 @@ constexpr CallType<AwaitRequest, void> kAwaitCall{
     [](flatbuffers::FlatBufferBuilder& builder, const AwaitRequest& request) {
       return node_body(protocol::Body::NodeAwait,
                        protocol::CreateNodeAwait(builder, request.version));
-    }};
-
-constexpr CallType<ReadyRequest, void> kReadyCall{
-    {.timeout_ms = kMainCallMs},
-    ready_here,
-    [](flatbuffers::FlatBufferBuilder& builder, const ReadyRequest& request) {
-      return node_body(
-          protocol::Body::SubscriptionReady,
-          protocol::CreateSubscriptionReadyDirect(builder, request.topic, request.subscription,
-                                                  &request.partitions, request.version));
-    }};
-
-constexpr CallType<RevokeRequest, void> kRevokeCall{
-    {}, revoke_here, [](flatbuffers::FlatBufferBuilder& builder, const RevokeRequest& request) {
-      return node_body(
-          protocol::Body::SubscriptionRevoke,
-          protocol::CreateSubscriptionRevokeDirect(builder, request.topic, request.subscription,
-                                                   &request.partitions, &request.epochs));
     }};
 
 // The timeout is shorter than that of a forwarded request for a redrive.

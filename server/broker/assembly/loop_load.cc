@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/replica/partition.h"
 
 namespace andyx::server {
@@ -61,7 +61,7 @@ LoopLoad::Measured LoopLoad::measured() const {
 LoopLoad::Measured measured_load(const Node& node) {
   LoopLoad::Measured all;
   for (const auto& loop : node.loops) {
-    const LoopLoad::Measured one = loop->load().measured();
+    const LoopLoad::Measured one = broker_of(*loop).load().measured();
     all.bytes_in += one.bytes_in;
     all.bytes_out += one.bytes_out;
     all.load.in_rate += one.load.in_rate;

@@ -8,12 +8,12 @@
 
 namespace andyx::server {
 
-class CoreLoop;
+class BrokerLoop;
 struct Node;
 
 class LoopLoad {
  public:
-  explicit LoopLoad(CoreLoop& loop) : loop_(loop) {}
+  explicit LoopLoad(BrokerLoop& loop) : loop_(loop) {}
 
   struct Measured {
     MeasuredLoad load;
@@ -26,7 +26,7 @@ class LoopLoad {
   void sample_traffic(double seconds, MeasuredLoad& load);
   void sample_sizes();
 
-  CoreLoop& loop_;
+  BrokerLoop& loop_;
   std::uint64_t sampled_ns_ = 0;
   std::uint32_t samples_ = 0;
   MeasuredLoad sizes_;  // of copies: measured less often

@@ -7,7 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
+#include "server/broker/loop/across_loops.h"
 #include "server/broker/replica/partition.h"
 #include "server/runtime/done.h"
 
@@ -24,24 +25,7 @@ void with_partition(CoreLoop& here, TopicId topic, std::uint32_t partition, Part
 Result<const PartitionRecord*> find_main_record(CoreLoop& here, TopicId topic,
                                                 std::uint32_t partition);
 // Returns the partition, on its loop. `known_at` is the position of the image that had the record.
-Result<Partition*> find_main_here(CoreLoop& owner, PartitionId id, Position known_at);
-
-// Returns kNotMain unless the partition serves reads in main epoch `epoch`; 0 accepts any epoch.
-Status check_serving(const Partition& partition, MainEpoch epoch);
-
-// Returns whether the controller has recently confirmed the roles in the loop's image.
-bool holds_lease(const CoreLoop& loop);
-
-// Returns kNoController if the node has started without a controller and has not registered since,
-// so that its image can lack any number of changes.
-Status check_caught_up_since_start(const CoreLoop& loop);
-
-// kTenantInactive while the topic's tenant is deactivated.
-Status check_active(const Topic& topic);
-
-// Runs `work` once, with the node on the control loop, or with kOverloaded on `here`.
-using ControlWork = std::move_only_function<void(Result<Node*>)>;
-void on_control_loop(CoreLoop& here, ControlWork work);
+Result<Partition*> find_main_here(CoreLoop& loop, PartitionId id, Position known_at);
 
 // Runs `visit(partition, index)` on its loop for each partition of the topic that has its main here
 // (not for those that are gone), then `done` on `here`. `not_open(index, why)` for those that could
@@ -50,25 +34,5 @@ using NotOpen = std::function<void(std::uint32_t, const std::string&)>;
 void for_each_partition(CoreLoop& here, const std::shared_ptr<const Topic>& topic,
                         std::function<void(Partition&, std::uint32_t)> visit, net::Task done,
                         const NotOpen& not_open = {});
-
-// Runs `done` on a loop when the last holder lets go of it: for work that is spread over loops.
-class OnLastRelease {
- public:
-  OnLastRelease(CoreLoop& home, net::Task done) : home_(home), done_(std::move(done)) {}
-  ~OnLastRelease();
-  OnLastRelease(const OnLastRelease&) = delete;
-  OnLastRelease& operator=(const OnLastRelease&) = delete;
-
- private:
-  CoreLoop& home_;
-  net::Task done_;
-};
-
-// Control loop, or any: `done` runs on `home` when every loop has applied the images published
-// before, and has opened their partitions.
-void after_all_loops(Node& node, CoreLoop& home, net::Task done);
-// For a change of the metadata: `done` on `home` when every loop has it, or at once when it was
-// refused.
-StatusDone when_known(CoreLoop& home, StatusDone done);
 
 }  // namespace andyx::server

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/replica/partition.h"
 #include "server/broker/schemas/node_schemas.h"

@@ -2,7 +2,7 @@
 // even if nothing is written. The first loop of the controller also reports the limits of the
 // metadata.
 //
-// Thread: its loop. Owned by CoreLoop.
+// Thread: its loop. Owned by BrokerLoop.
 #pragma once
 
 #include <cstdint>
@@ -11,11 +11,11 @@
 
 namespace andyx::server {
 
-class CoreLoop;
+class BrokerLoop;
 
 class StateUpkeep {
  public:
-  explicit StateUpkeep(CoreLoop& loop) : loop_(loop) {}
+  explicit StateUpkeep(BrokerLoop& loop) : loop_(loop) {}
 
   // Visits each partition once every 10 seconds.
   void every_second();
@@ -25,7 +25,7 @@ class StateUpkeep {
   void report_partitions();
   void report_metadata();
 
-  CoreLoop& loop_;
+  BrokerLoop& loop_;
   MetadataUsage metadata_;
   std::uint64_t seconds_ = 0;
   TimeUs expired_at_us_ = 0;

@@ -23,14 +23,14 @@ class TypedCall final : public PendingCall {
   using Request = typename Call::Request;
   using Response = typename Call::Response;
 
-  static void ask(LoopContext& here, const Call& call, const CallTarget& target, Request request,
+  static void ask(CoreLoop& here, const Call& call, const CallTarget& target, Request request,
                   Done<Response> done) {
     PendingCall* const created = new TypedCall(here, call, std::move(request), std::move(done));
     start(std::unique_ptr<PendingCall>(created), target);
   }
 
  private:
-  TypedCall(LoopContext& here, const Call& call, Request request, Done<Response> done)
+  TypedCall(CoreLoop& here, const Call& call, Request request, Done<Response> done)
       : PendingCall(here, call.rules),
         call_(call),
         request_(std::move(request)),
@@ -66,14 +66,14 @@ class TypedCall final : public PendingCall {
 
 // Node 0 stands for the main of a partition that has none, and fails with kNotMain.
 template <typename Call>
-void ask_node(LoopContext& here, const Call& call, NodeId node, typename Call::Request request,
+void ask_node(CoreLoop& here, const Call& call, NodeId node, typename Call::Request request,
               Done<typename Call::Response> done) {
   TypedCall<Call>::ask(here, call, {.node = node}, std::move(request), std::move(done));
 }
 
 // If the partition is unknown or has no main, this node serves the call, and so supplies the error.
 template <typename Call>
-void ask_main(LoopContext& here, const Call& call, TopicId topic, std::uint32_t partition,
+void ask_main(CoreLoop& here, const Call& call, TopicId topic, std::uint32_t partition,
               typename Call::Request request, Done<typename Call::Response> done) {
   TypedCall<Call>::ask(here, call,
                        {.kind = CallTarget::Kind::kMain, .topic = topic, .partition = partition},
@@ -82,7 +82,7 @@ void ask_main(LoopContext& here, const Call& call, TopicId topic, std::uint32_t 
 
 // Does the same for a partition of the group topic, which may not exist yet.
 template <typename Call>
-void ask_coordinator(LoopContext& here, const Call& call, std::uint32_t partition,
+void ask_coordinator(CoreLoop& here, const Call& call, std::uint32_t partition,
                      typename Call::Request request, Done<typename Call::Response> done) {
   TypedCall<Call>::ask(here, call, {.kind = CallTarget::Kind::kCoordinator, .partition = partition},
                        std::move(request), std::move(done));
@@ -90,7 +90,7 @@ void ask_coordinator(LoopContext& here, const Call& call, std::uint32_t partitio
 
 // Fails with kNoController if this node knows of none.
 template <typename Call>
-void ask_controller(LoopContext& here, const Call& call, typename Call::Request request,
+void ask_controller(CoreLoop& here, const Call& call, typename Call::Request request,
                     Done<typename Call::Response> done) {
   TypedCall<Call>::ask(here, call, {.kind = CallTarget::Kind::kController}, std::move(request),
                        std::move(done));
@@ -128,7 +128,7 @@ class ResponseCollector {
 // Asks distinct nodes concurrently. `request` is a request, or a function that returns the one for
 // a node.
 template <typename Call, typename RequestOrFunction = typename Call::Request>
-void ask_each(LoopContext& here, Call call, const std::vector<NodeId>& nodes,
+void ask_each(CoreLoop& here, Call call, const std::vector<NodeId>& nodes,
               const RequestOrFunction& request, EachDone<typename Call::Response> done) {
   using Collector = ResponseCollector<typename Call::Response>;
   call.rules.names_node = false;

@@ -11,7 +11,7 @@ namespace {
 
 // The calls in flight, or the timer of the next round, keep it alive.
 struct MainsRounds : std::enable_shared_from_this<MainsRounds> {
-  LoopContext* here = nullptr;
+  CoreLoop* here = nullptr;
   MainsTarget target;
   AskShare ask;
   StatusDone done;
@@ -68,7 +68,7 @@ struct MainsRounds : std::enable_shared_from_this<MainsRounds> {
 
 }  // namespace
 
-void repeat_on_mains(LoopContext& here, const MainsTarget& target, AskShare ask, StatusDone done) {
+void repeat_on_mains(CoreLoop& here, const MainsTarget& target, AskShare ask, StatusDone done) {
   const auto rounds = std::make_shared<MainsRounds>();
   rounds->here = &here;
   rounds->target = target;

@@ -24,7 +24,7 @@ Request request_for_share(Request request, const MainShare& share, Position vers
 
 // Asks each main once. The entry for node 0 stands for the partitions without a main.
 template <typename Call>
-void ask_each_main(LoopContext& here, const Call& call, const Topic& topic,
+void ask_each_main(CoreLoop& here, const Call& call, const Topic& topic,
                    const typename Call::Request& request, EachDone<typename Call::Response> done) {
   const std::vector<MainShare> shares = shares_of_mains(topic);
   std::vector<NodeId> mains(shares.size());
@@ -46,12 +46,12 @@ struct MainsTarget {
 
 // Implements ask_mains().
 using AskShare = std::function<void(const MainShare&, Position version, StatusDone)>;
-void repeat_on_mains(LoopContext& here, const MainsTarget& target, AskShare ask, StatusDone done);
+void repeat_on_mains(CoreLoop& here, const MainsTarget& target, AskShare ask, StatusDone done);
 
 // Repeats the call across failovers until all mains have succeeded. The error is an unknown
 // outcome, the first one that is final, kUnknownTopic, or kTimedOut with the last cause.
 template <typename Request>
-void ask_mains(LoopContext& here, const CallType<Request, void>& call, const MainsTarget& target,
+void ask_mains(CoreLoop& here, const CallType<Request, void>& call, const MainsTarget& target,
                const Request& request, StatusDone done) {
   const auto ask = [&here, call, request](const MainShare& share, Position version,
                                           StatusDone responded) {

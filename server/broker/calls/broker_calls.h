@@ -1,4 +1,4 @@
-// The released calls that server/broker sends. broker_frames.cc has their rules and frames.
+// The released calls that server/broker sends. The folder `assembly` defines and serves them.
 #pragma once
 
 #include <cstdint>

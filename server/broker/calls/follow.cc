@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/broker_calls.h"
+#include "server/broker/loop/across_loops.h"
 #include "server/broker/loop/core_loop.h"
 
 namespace andyx::server {
@@ -25,7 +25,7 @@ Status check_versions(const Responses<void>& confirmations) {
   return {};
 }
 
-void await_other_nodes(LoopContext& here, Position version, std::uint32_t within_ms,
+void await_other_nodes(CoreLoop& here, Position version, std::uint32_t within_ms,
                        EachDone<void> done) {
   std::vector<NodeId> others;
   for (const NodeRecord& node : here.image().nodes) {
@@ -38,7 +38,7 @@ void await_other_nodes(LoopContext& here, Position version, std::uint32_t within
 
 }  // namespace
 
-void confirm_metadata(LoopContext& here, Position version, EachDone<void> done) {
+void confirm_metadata(CoreLoop& here, Position version, EachDone<void> done) {
   await_other_nodes(here, version, kConfirmMs, std::move(done));
 }
 

@@ -11,7 +11,7 @@
 namespace andyx::server {
 
 // Asks every other node to confirm within a second that it knows the metadata up to `version`.
-void confirm_metadata(LoopContext& here, Position version, EachDone<void> done);
+void confirm_metadata(CoreLoop& here, Position version, EachDone<void> done);
 
 // For a change that was made: `done` on `here` when it is known wherever its client asks next, on
 // every loop of every node; or after half a second, for a node that hangs. Control loop or `here`.

@@ -4,15 +4,12 @@
 #include <cassert>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <utility>
 #include <vector>
 
 #include "server/base/log.h"
-#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/group/group_coordinator.h"
 
 namespace andyx::server {
 namespace {
@@ -20,27 +17,10 @@ namespace {
 constexpr std::uint64_t kMarkerRetryMinMs = 20, kMarkerRetryMaxMs = 500;
 constexpr std::uint64_t kMarkerWarningAfterMs = 30'000;
 
-// `done` is called on any loop.
-void write_one_marker(CoreLoop& here, ParticipantId to, const TransactionMarker& marker,
-                      StatusDone done) {
-  if (to.topic != here.image().group_topic_id) {
-    return with_partition(here, to.topic, to.partition,
-                          [marker, done = std::move(done)](Result<Partition*> found) mutable {
-                            if (!found) return done(std::unexpected(std::move(found.error())));
-                            (*found)->transactions().write_marker(marker, std::move(done));
-                          });
-  }
-  with_group_coordinator(here, to.partition, GroupUse::kWrite,
-                         [marker, done = std::move(done)](Result<GroupCoordinator*> found) mutable {
-                           if (!found) return done(std::unexpected(std::move(found.error())));
-                           (*found)->write_marker(marker, std::move(done));
-                         });
-}
-
 // Sends a marker until all participants confirm it. Pending requests and timers keep it alive.
 class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
  public:
-  MarkerDelivery(LoopContext& here, const MarkerRequest& request, Deadlines::Alive alive,
+  MarkerDelivery(CoreLoop& here, const MarkerRequest& request, Deadlines::Alive alive,
                  net::Task done)
       : here_(here),
         marker_(request.marker),
@@ -91,7 +71,7 @@ class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
         [self = shared_from_this(), again = std::move(result.unconfirmed)] { self->send(again); });
   }
 
-  LoopContext& here_;
+  CoreLoop& here_;
   const TransactionMarker marker_;
   const Deadlines::Alive alive_;
   net::Task done_;
@@ -102,38 +82,10 @@ class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
 
 }  // namespace
 
-void deliver_markers(LoopContext& here, const MarkerRequest& request, Deadlines::Alive alive,
+void deliver_markers(CoreLoop& here, const MarkerRequest& request, Deadlines::Alive alive,
                      net::Task done) {
   std::make_shared<MarkerDelivery>(here, request, std::move(alive), std::move(done))
       ->send(request.participants);
-}
-
-// Only the last participant wakes the calling loop.
-void write_local_markers(CoreLoop& here, const MarkerRequest& request, Done<MarkerResult> done) {
-  if (request.participants.empty()) return done(MarkerResult{});
-  struct Writes {
-    std::mutex mutex;
-    std::size_t unfinished = 0;
-    MarkerResult result;
-    Done<MarkerResult> done;
-  };
-  const auto writes = std::make_shared<Writes>();
-  writes->unfinished = request.participants.size();
-  writes->done = std::move(done);
-  for (const ParticipantId to : request.participants) {
-    write_one_marker(here, to, request.marker, [writes, to](const Status& written) {
-      {
-        const std::lock_guard lock(writes->mutex);
-        if (!written) {
-          writes->result.unconfirmed.push_back(to);
-          writes->result.reason = written.error().message;
-        }
-        assert(writes->unfinished > 0);
-        if (--writes->unfinished > 0) return;
-      }
-      writes->done(std::move(writes->result));
-    });
-  }
 }
 
 }  // namespace andyx::server

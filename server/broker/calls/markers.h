@@ -3,7 +3,7 @@
 // Thread: any core loop (`here`), where `done` is called too, possibly before the call returns.
 #pragma once
 
-#include "server/broker/loop/loop_context.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/core/transaction/transaction_frames.h"
 #include "server/runtime/done.h"
 
@@ -11,11 +11,7 @@ namespace andyx::server {
 
 // Calls `done` when every participant has committed the marker or has been deleted. It sends one
 // frame to each other node, and retries for as long as `alive` has not expired.
-void deliver_markers(LoopContext& here, const MarkerRequest& request, Deadlines::Alive alive,
+void deliver_markers(CoreLoop& here, const MarkerRequest& request, Deadlines::Alive alive,
                      net::Task done);
-
-// Writes the marker once to participants whose main is this node. The result is never an error,
-// and `done` is called on any loop.
-void write_local_markers(CoreLoop& here, const MarkerRequest& request, Done<MarkerResult> done);
 
 }  // namespace andyx::server

@@ -5,6 +5,7 @@
 #include "frame_generated.h"
 #include "server/broker/calls/ask_mains.h"
 #include "server/broker/calls/broker_calls.h"
+#include "server/broker/loop/across_loops.h"
 
 namespace andyx::server {
 

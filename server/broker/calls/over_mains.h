@@ -4,7 +4,7 @@
 // Thread: a core loop's (`here`), which is also where every callback runs.
 #pragma once
 
-#include "server/broker/assembly/routing.h"
+#include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/mains.h"
 #include "server/cluster/node_links.h"
 

@@ -45,7 +45,7 @@ void PendingCall::LocalOutcome::deliver(Status status, bool yields) {
   });
 }
 
-PendingCall::PendingCall(LoopContext& here, const CallRules& rules)
+PendingCall::PendingCall(CoreLoop& here, const CallRules& rules)
     : here_(here), rules_(rules), retry_until_ms_(here.net_loop().now_ms() + rules.retry_ms) {}
 
 void PendingCall::start(std::unique_ptr<PendingCall> call, const CallTarget& target) {
@@ -80,7 +80,7 @@ Status PendingCall::check_node(NodeId node) const {
 void PendingCall::attempt() {
   const Result<NodeId> node = find_node();
   if (!node) return end_attempt(std::unexpected(node.error()));
-  if (*node == here_.node_id()) return serve(here_.core_loop(), LocalOutcome(shared_from_this()));
+  if (*node == here_.node_id()) return serve(here_, LocalOutcome(shared_from_this()));
   if (const Status usable = check_node(*node); !usable)
     return end_remote_attempt(*node, usable.error(), false);
   send(*node, rules_.awaits_metadata ? Step::kAwaitMetadata : Step::kRequest);

@@ -8,7 +8,7 @@
 
 #include "protocol/base/ids.h"
 #include "server/broker/calls/call_type.h"
-#include "server/broker/loop/loop_context.h"
+#include "server/broker/loop/core_loop.h"
 
 namespace andyx::server {
 
@@ -44,7 +44,7 @@ class PendingCall : public std::enable_shared_from_this<PendingCall> {
     std::shared_ptr<PendingCall> call_;  // null after send()
   };
 
-  PendingCall(LoopContext& here, const CallRules& rules);
+  PendingCall(CoreLoop& here, const CallRules& rules);
 
   // serve() and read() keep the response, which finish() passes on if `status` is good.
   virtual void serve(CoreLoop& here, LocalOutcome outcome) = 0;
@@ -63,7 +63,7 @@ class PendingCall : public std::enable_shared_from_this<PendingCall> {
   void end_remote_attempt(NodeId node, Error error, bool may_have_run);
   void end_attempt(Status status);
 
-  LoopContext& here_;
+  CoreLoop& here_;
   const CallRules rules_;
   const std::uint64_t retry_until_ms_;
   CallTarget target_;

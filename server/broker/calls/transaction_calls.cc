@@ -9,7 +9,6 @@
 
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/group/group_coordinator.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/core/transaction/transaction_table.h"
 
@@ -110,31 +109,6 @@ void collect_transactions(CoreLoop& here, TransactionQuery query, TransactionSco
     }
   }
   collection->finish_one();
-}
-
-void call_local_coordinator(CoreLoop& here, const TransactionRequest& request,
-                            Done<TransactionGrant> done) {
-  const std::uint32_t partition = transaction_partition(request.key, kGroupPartitions);
-  with_group_coordinator(
-      here, partition, GroupUse::kWrite,
-      [copy = request, done = std::move(done)](Result<GroupCoordinator*> found) mutable {
-        if (!found) return done(std::unexpected(std::move(found.error())));
-        (*found)->transact(std::move(copy), std::move(done));
-      });
-}
-
-void read_transaction_page(CoreLoop& here, const TransactionPageRequest& request,
-                           Done<TransactionPage> done) {
-  const std::uint32_t partition = request.partition;
-  const GroupUse use = request.latest ? GroupUse::kReadLatest : GroupUse::kRead;
-  with_group_coordinator(
-      here, partition, use,
-      [use, request, done = std::move(done)](Result<GroupCoordinator*> found) mutable {
-        if (!found) return done(std::unexpected(std::move(found.error())));
-        GroupCoordinator& coordinator = **found;
-        coordinator.respond(use, coordinator.transactions().list(request.query, request.after),
-                            std::move(done));
-      });
 }
 
 }  // namespace andyx::server

@@ -55,11 +55,4 @@ enum class TransactionScope : std::uint8_t {
 void collect_transactions(CoreLoop& here, TransactionQuery query, TransactionScope scope,
                           Done<std::vector<StoredTransaction>> done);
 
-// These two use only a coordinator on this node, and call `done` on any loop. They can also return
-// the errors of with_group_coordinator(), and kTimedOut if the request may have taken effect.
-void call_local_coordinator(CoreLoop& here, const TransactionRequest& request,
-                            Done<TransactionGrant> done);
-void read_transaction_page(CoreLoop& here, const TransactionPageRequest& request,
-                           Done<TransactionPage> done);
-
 }  // namespace andyx::server

@@ -9,10 +9,9 @@
 #include "server/base/log.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/compaction/cleaner.h"
-#include "server/broker/keys/partition_keys.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
+#include "server/broker/loop/across_loops.h"
 #include "server/broker/loop/log_ids.h"
-#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {
@@ -43,10 +42,9 @@ bool Compaction::apply_settings() {
 
 LogFacts Compaction::facts() const {
   const PartitionCore& core = partition_.core();
-  Offset limit = partition_.tier().compaction_limit();
+  Offset limit = limits_.backup_limit();
   // The key index would miss a tombstone that is removed before it gets there.
-  if (partition_.topic().effective.key_index)
-    limit = std::min(limit, partition_.keys().indexer().indexed_offset());
+  if (partition_.topic().effective.key_index) limit = std::min(limit, limits_.indexed_offset());
   return {.start = core.start_offset(),
           .stable = std::clamp(limit, core.start_offset(), core.stable_offset()),
           .bytes = partition_.stored_bytes(),
@@ -56,13 +54,12 @@ LogFacts Compaction::facts() const {
 // Returns whether a requested pass would miss messages, because the key index lacks them.
 bool Compaction::awaits_key_index() const {
   return core_.pending() && partition_.topic().effective.key_index &&
-         partition_.keys().indexer().indexed_offset() <
-             std::min(requested_to_, partition_.core().stable_offset());
+         limits_.indexed_offset() < std::min(requested_to_, partition_.core().stable_offset());
 }
 
 CompactionStatus Compaction::status() const {
   const PartitionCore& core = partition_.core();
-  const Offset clean = partition_.replicated_log(false).copy().marks.clean;
+  const Offset clean = partition_.messages().copy().marks.clean;
   CompactionStatus status{
       .pending = core_.pending(),
       .running = control_ && control_->running,
@@ -72,10 +69,9 @@ CompactionStatus Compaction::status() const {
       .due_since_us = core_.due_since_us(),
       .error = error_};
   // The request remains, but its caller must not wait for an index that may never recover.
-  if (const PartitionKeys* keys = partition_.keys_if_used();
-      keys != nullptr && keys->health().state() == IndexState::kFailing) {
+  if (const auto failure = limits_.key_index_failure()) {
     status.pending = status.pending && !awaits_key_index();
-    status.error = "the key index must be updated first, which fails: " + keys->indexer().error();
+    status.error = "the key index must be updated first, which fails: " + *failure;
   }
   if (status.running) {
     status.done_bytes = control_->done_bytes;
@@ -123,8 +119,7 @@ auto Compaction::on_loop(void (Compaction::*then)(const Result<T>&)) {
 bool Compaction::look(TimeUs now_us) {
   CoreLoop& loop = partition_.loop();
   if (!loop.node().cleaner || loop.draining() || partition_.removed() ||
-      partition_.core().failed() || partition_.replicated_log(false).cutting() ||
-      awaits_key_index())
+      partition_.core().failed() || partition_.messages().cutting() || awaits_key_index())
     return false;
   const auto request = core_.look(facts(), now_us);
   if (!request) return false;
@@ -203,7 +198,7 @@ void Compaction::cancel() {
 void Compaction::prepare_repair(Offset from, const CompactionMarks& source,
                                 std::function<void(bool)> ready) {
   cancel();
-  CompactionMarks& marks = partition_.replicated_log(false).marks();
+  CompactionMarks& marks = partition_.messages().marks();
   core_.wanted(marks.clean, true);
   marks.take(from, source);
   save([ready = std::move(ready)](ErrorCode error) { ready(error == ErrorCode::kOk); });
@@ -212,19 +207,17 @@ void Compaction::prepare_repair(Offset from, const CompactionMarks& source,
 // Stores the marks and the history.
 void Compaction::save(std::function<void(ErrorCode)> done) {
   std::vector<storage::StatePut> puts{
-      partition_.replicated_log(false).marks_row(CompactionRow::kMarksAlone),
+      partition_.messages().marks_row(CompactionRow::kMarksAlone),
       {storage::Table::kCursor, compaction_row_key(partition_.id(), CompactionRow::kCleanHistory),
        core_.history().encode()}};
   partition_.write_begins();
-  partition_.loop()
-      .cursor_writes(partition_.id())
-      .add(
-          {}, std::move(puts),
-          [keep = partition_.shared_from_this(), done = std::move(done)](ErrorCode error) {
-            keep->write_ended();
-            done(error);
-          },
-          Awaited::kNo);
+  partition_.cursor_writes().add(
+      {}, std::move(puts),
+      [keep = partition_.shared_from_this(), done = std::move(done)](ErrorCode error) {
+        keep->write_ended();
+        done(error);
+      },
+      Awaited::kNo);
 }
 
 // ---- The other replicas ----
@@ -236,14 +229,12 @@ void Compaction::poll() {
   const auto all_responded = std::make_shared<OnLastRelease>(
       loop, [this, keep = partition_.shared_from_this(), responses] {
         polling_ = false;
-        const bool open = keep->loop().find_copy(keep->id()) == keep.get() && !keep->removed();
-        if (open && !keep->replicated_log(false).cutting() &&
+        if (keep->is_open() && !keep->messages().cutting() &&
             core_.polled(*responses, net::wall_time_us()))
           save([](ErrorCode) {});  // if this write is lost, tombstones only stay longer
       });
   polling_ = true;
-  const auto request = [id = partition_.id(),
-                        clean = partition_.replicated_log(false).copy().marks.clean](
+  const auto request = [id = partition_.id(), clean = partition_.messages().copy().marks.clean](
                            flatbuffers::FlatBufferBuilder& builder) {
     return node_body(protocol::Body::ReplicaRead,
                      protocol::CreateReplicaRead(builder, id, false, 0, 0, false, 0, clean));

@@ -15,7 +15,7 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 struct PassControl;
 
 struct CompactionStatus {
@@ -29,10 +29,22 @@ struct CompactionStatus {
   std::string error{};                            // of the last pass
 };
 
+// The other features of a replica that compaction must not overtake.
+class CompactionLimits {
+ public:
+  virtual Offset backup_limit() const = 0;
+  virtual Offset indexed_offset() = 0;  // only if the topic has a key index
+  virtual std::optional<std::string> key_index_failure() const = 0;
+
+ protected:
+  ~CompactionLimits() = default;
+};
+
 class Compaction {
  public:
   // `marks` are those of the partition's log of messages.
-  Compaction(Partition& partition, CompactionMarks& marks) : partition_(partition), core_(marks) {}
+  Compaction(PartitionLog& partition, CompactionLimits& limits, CompactionMarks& marks)
+      : partition_(partition), limits_(limits), core_(marks) {}
 
   // Starts a pass regardless of the dirty ratio, over everything below the stable offset that is
   // older than the minimum lag, as soon as a key index has got there. Does nothing unless the topic
@@ -71,7 +83,8 @@ class Compaction {
   void poll();
   void save(std::function<void(ErrorCode)> done);
 
-  Partition& partition_;
+  PartitionLog& partition_;
+  CompactionLimits& limits_;
   CompactionCore core_;
   std::shared_ptr<PassControl> control_;  // of the present measurement and its pass
   std::string error_;

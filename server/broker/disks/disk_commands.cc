@@ -38,8 +38,8 @@ void give_up_disk(const Node& node, DiskIndex disk) {
   node.disks->give_up(disk);
 }
 
-DiskCommands::DiskCommands(Node& node, AddDisk add_disk)
-    : node_(node), add_disk_(std::move(add_disk)), copies_(node) {}
+DiskCommands::DiskCommands(Node& node, DisksOfLoop disks_of, AddDisk add_disk)
+    : node_(node), disks_of_(disks_of), add_disk_(std::move(add_disk)), copies_(node) {}
 
 void DiskCommands::start() {
   thread_ = net::Thread("andyx-copies", [this] { run(); });
@@ -239,8 +239,9 @@ Status DiskCommands::exchange_replica(EarlierCopy copy, const PartitionRef& ref,
   CoreLoop& loop = node_.loop_of(copy.id);
   const net::Promise<> closed, reopened;
   const net::Promise<Status> elected;
-  loop.net_loop().post(
-      [&loop, id = copy.id, closed] { loop.disks().hold_closed(id, [closed] { closed.set(); }); });
+  loop.net_loop().post([&disks = disks_of_(loop), id = copy.id, closed] {
+    disks.hold_closed(id, [closed] { closed.set(); });
+  });
   Status status = await(closed);
   if (status) {
     // Closing the replica can already have made another node the main.
@@ -257,8 +258,8 @@ Status DiskCommands::exchange_replica(EarlierCopy copy, const PartitionRef& ref,
   }
   if (status) status = elected.get();
   if (status) status = node_.disks->return_to(copy);
-  loop.net_loop().post([&loop, ref, from = status ? epoch + 1 : 0, reopened] {
-    loop.disks().open_from(ref, from);
+  loop.net_loop().post([&disks = disks_of_(loop), ref, from = status ? epoch + 1 : 0, reopened] {
+    disks.open_from(ref, from);
     reopened.set();
   });
   static_cast<void>(await(reopened));

@@ -14,6 +14,7 @@
 
 #include "protocol/net/threads.h"
 #include "server/broker/disks/kept_copies.h"
+#include "server/broker/disks/loop_disks.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
@@ -44,7 +45,7 @@ class DiskCommands {
   using AddDisk = std::function<Status(const std::string& directory)>;
   using Copies = std::shared_ptr<const std::vector<StoredPartition>>;
 
-  DiskCommands(Node& node, AddDisk add_disk);
+  DiskCommands(Node& node, DisksOfLoop disks_of, AddDisk add_disk);
   ~DiskCommands() { stop(); }
   void start();  // after the loops have opened their replicas
   void stop();
@@ -70,6 +71,7 @@ class DiskCommands {
   Status await(const net::Promise<T>& promise) const;
 
   Node& node_;
+  const DisksOfLoop disks_of_;
   const AddDisk add_disk_;
   KeptCopies copies_;
   mutable std::mutex mutex_;

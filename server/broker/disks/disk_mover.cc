@@ -44,8 +44,9 @@ DiskContent content_of_disk(const DiskSet& set, DiskIndex disk, const DiskState&
 
 }  // namespace
 
-DiskMover::DiskMover(Node& node)
+DiskMover::DiskMover(Node& node, DisksOfLoop disks_of)
     : node_(node),
+      disks_of_(disks_of),
       set_(*node.disks),
       job_(*node.pace.background()),
       thread_("andyx-disks", [this] { run(); }) {}
@@ -232,8 +233,9 @@ Status DiskMover::switch_disks(const Move& move) {
   constexpr std::uint64_t kMaxTargetStallMs = 2'000;
   CoreLoop& loop = node_.loop_of(move.id);
   const net::Promise<> paused, resumed;
-  loop.net_loop().post(
-      [&loop, id = move.id, paused] { loop.disks().pause(id, [paused] { paused.set(); }); });
+  loop.net_loop().post([&disks = disks_of_(loop), id = move.id, paused] {
+    disks.pause(id, [paused] { paused.set(); });
+  });
   if (!await(paused)) return fail(ErrorCode::kShuttingDown, {});
   Status copied = set_.freeze_move();
   // The replica's writes are waiting, so they must not wait for a target that hangs. The thread is
@@ -251,7 +253,8 @@ Status DiskMover::switch_disks(const Move& move) {
   set_.thaw_move();
   if (copied && !committed && committed.error().code == ErrorCode::kStorageFailed)
     return fail(ErrorCode::kShuttingDown, {});
-  loop.net_loop().post([&loop, resumed] { loop.disks().resume([resumed] { resumed.set(); }); });
+  loop.net_loop().post(
+      [&disks = disks_of_(loop), resumed] { disks.resume([resumed] { resumed.set(); }); });
   return await(resumed) ? committed : fail(ErrorCode::kShuttingDown, {});
 }
 

@@ -12,6 +12,7 @@
 
 #include "protocol/net/threads.h"
 #include "server/broker/disks/disk_set.h"
+#include "server/broker/disks/loop_disks.h"
 #include "storage/background_budget.h"
 
 namespace andyx::server {
@@ -21,7 +22,7 @@ struct Node;
 
 class DiskMover {
  public:
-  explicit DiskMover(Node& node);
+  DiskMover(Node& node, DisksOfLoop disks_of);
   ~DiskMover();
 
  private:
@@ -48,6 +49,7 @@ class DiskMover {
   storage::StorageShard& shard(DiskIndex disk) const { return *set_.disks()[disk].shard; }
 
   Node& node_;
+  const DisksOfLoop disks_of_;
   DiskSet& set_;
   storage::BackgroundJob job_;
   net::Instant paid_until_{};

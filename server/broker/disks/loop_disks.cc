@@ -10,7 +10,6 @@
 #include "server/broker/disks/isolated_shard.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/replica/partition.h"
 #include "server/metadata/controller.h"
 
 namespace andyx::server {
@@ -41,7 +40,8 @@ LoopDisks::Queues::Queues(CoreLoop& loop, storage::StorageShard& shard)
     });
 }
 
-LoopDisks::LoopDisks(CoreLoop& loop) : loop_(loop), set_(loop.node().disks) {
+LoopDisks::LoopDisks(CoreLoop& loop, ReplicasOnDisks& replicas)
+    : loop_(loop), replicas_(replicas), set_(loop.node().disks) {
   queues_.emplace_back(loop, *loop.node().shard);
   queues_.emplace_back(loop, set_ == nullptr ? *loop.node().shard : *set_->disks().front().shard);
 }
@@ -174,7 +174,7 @@ void LoopDisks::short_tick() {
 // Opening a replica fails if its disk stalls or fails at that moment.
 void LoopDisks::reopen_unopened() {
   std::vector<PartitionRef> refs;
-  for (const auto& [id, why] : loop_.unopened()) {
+  for (const PartitionId id : replicas_.unopened_replicas()) {
     const PartitionRef* const ref =
         loop_.image().loads.replicas_of(loop_.node().config.node_id).find(id);
     if (ref != nullptr && !offline_.contains(id) && set_->disk_of(id) != 0) refs.push_back(*ref);
@@ -185,17 +185,18 @@ void LoopDisks::reopen_unopened() {
 
 void LoopDisks::find_affected_replicas() {
   on_full_disks_.clear();
-  for (const auto& [id, partition] : loop_.partitions()) {
+  for (const PartitionRef& ref : replicas_.open_replicas()) {
+    const PartitionId id = ref.id;
     const DiskIndex disk = set_->disk_of(id);
-    if (disk == 0 || partition->removed()) continue;
+    if (disk == 0) continue;
     const ErrorCode error = set_->error_of(id);
     if (error == ErrorCode::kDiskFull) on_full_disks_.insert(id);
     // A paused replica may be about to switch to a healthy disk.
     if (error != ErrorCode::kStorageFailed || id == paused_) continue;
-    losses_[id] = {{partition->topic_id(), partition->index(), id}, disk};
-    partition->close_offline();
+    losses_[id] = {ref, disk};
+    replicas_.close_offline(id);
   }
-  loop_.healing().tell_damaged();
+  replicas_.full_disks_changed();
 }
 
 bool LoopDisks::is_safe_elsewhere(const PartitionRecord& record) const {
@@ -342,10 +343,9 @@ void LoopDisks::hold_closed(PartitionId id, std::function<void()> done) {
   assert(id != paused_);
   held_until_[id] = std::numeric_limits<MainEpoch>::max();
   losses_.erase(id);
-  const auto found = loop_.partitions().find(id);
-  if (found == loop_.partitions().end()) return done();
-  closing_.push_back({found->second, std::move(done)});
-  if (!found->second->removed()) found->second->close_offline();
+  const std::weak_ptr<void> replica = replicas_.close_offline(id);
+  if (replica.expired()) return done();
+  closing_.push_back({replica, std::move(done)});
 }
 
 void LoopDisks::open_from(const PartitionRef& ref, MainEpoch epoch) {

@@ -1,6 +1,6 @@
 // One event loop's write queues for each disk, and its replicas whose disks have failed.
 //
-// Thread: that loop. A member of CoreLoop.
+// Thread: that loop. A member of BrokerLoop.
 #pragma once
 
 #include <deque>
@@ -18,7 +18,19 @@ namespace andyx::server {
 
 class CoreLoop;
 class DiskSet;
-class Partition;
+
+// The replicas of a loop, as far as their disks need them.
+class ReplicasOnDisks {
+ public:
+  virtual std::vector<PartitionRef> open_replicas() const = 0;
+  virtual std::vector<PartitionId> unopened_replicas() const = 0;
+  // Closes the replica without deleting anything. The result expires when nothing uses it.
+  virtual std::weak_ptr<void> close_offline(PartitionId id) = 0;
+  virtual void full_disks_changed() = 0;
+
+ protected:
+  ~ReplicasOnDisks() = default;
+};
 
 class LoopDisks {
  public:
@@ -27,9 +39,12 @@ class LoopDisks {
     WriteQueue messages, cursors;
   };
 
-  explicit LoopDisks(CoreLoop& loop);
+  LoopDisks(CoreLoop& loop, ReplicasOnDisks& replicas);
 
   Queues& of(PartitionId id) { return set_ == nullptr ? queues_[1] : routed(id); }
+  WriteQueue& writes(PartitionId id) { return of(id).messages; }
+  // For changes of subscriptions: answers go on while a full disk refuses messages.
+  WriteQueue& cursor_writes(PartitionId id) { return of(id).cursors; }
   bool idle() const;
   void abandon();
   void after_all_writes(const std::function<void()>& done);
@@ -75,7 +90,7 @@ class LoopDisks {
     MainEpoch epoch = 0;  // in which the partition continued without it; 0: not yet
   };
   struct Closing {
-    std::weak_ptr<Partition> replica;
+    std::weak_ptr<void> replica;
     std::function<void()> done;
   };
 
@@ -90,6 +105,7 @@ class LoopDisks {
   std::function<void(const Status&)> then_reopen(PartitionId id);
 
   CoreLoop& loop_;
+  ReplicasOnDisks& replicas_;
   DiskSet* const set_;         // null only in tests
   std::deque<Queues> queues_;  // the first is for the paused partition, and the others are by disk
   std::size_t known_disks_ = 1;
@@ -103,5 +119,7 @@ class LoopDisks {
   std::vector<net::Task> retries_;  // at most one for each read in flight
   std::set<PartitionId> on_full_disks_;
 };
+
+using DisksOfLoop = LoopDisks& (*)(CoreLoop&);
 
 }  // namespace andyx::server

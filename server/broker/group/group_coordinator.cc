@@ -11,9 +11,8 @@
 #include "server/base/log.h"
 #include "server/broker/calls/markers.h"
 #include "server/broker/calls/transaction_calls.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/replica/partition.h"
 #include "server/core/metadata/deleted_topics.h"
 
 namespace andyx::server {
@@ -48,7 +47,7 @@ GroupOptions group_options_of(const Node& node) {
           .instance = net::environment().random() | 1};
 }
 
-TransactionOptions transaction_options_of(Partition& partition) {
+TransactionOptions transaction_options_of(PartitionLog& partition) {
   const Node& node = partition.loop().node();
   const auto expiration_ms = std::min<std::uint64_t>(
       node.config.kafka.transactional_id_expiration_ms, std::numeric_limits<TimeUs>::max() / 1'000);
@@ -83,7 +82,7 @@ const StoredTransaction* find_stored(const std::vector<StoredTransaction>& known
 
 }  // namespace
 
-GroupCoordinator::GroupCoordinator(Partition& partition)
+GroupCoordinator::GroupCoordinator(PartitionLog& partition)
     : loop_(partition.loop()),
       partition_(partition.shared_from_this()),
       table_(group_options_of(loop_.node())),
@@ -115,13 +114,13 @@ Error GroupCoordinator::error(ErrorCode code, std::string_view what) const {
 
 // Another node may have become main while this one has not heard from the controller.
 GroupJournal::Needs GroupCoordinator::needs(GroupUse use) const {
-  return use == GroupUse::kReadLatest || !partition_->replicated_log(false).heard_controller()
+  return use == GroupUse::kReadLatest || !partition_->messages().heard_controller()
              ? GroupJournal::Needs::kProofOfMain
              : GroupJournal::Needs::kCommittedState;
 }
 
 Status GroupCoordinator::check_writable() const {
-  const Status may = partition_->replicated_log(false).may_append(protocol::Acks::quorum);
+  const Status may = partition_->messages().may_append(protocol::Acks::quorum);
   if (may) return {};
   return std::unexpected(error(may.error().code, may.error().message));
 }

@@ -26,7 +26,7 @@
 namespace andyx::server {
 
 class CoreLoop;
-class Partition;
+class PartitionLog;
 
 // What a request does with the table.
 enum class GroupUse : std::uint8_t {
@@ -40,7 +40,7 @@ class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
  public:
   using Ready = Done<GroupCoordinator*>;
 
-  explicit GroupCoordinator(Partition& partition);
+  explicit GroupCoordinator(PartitionLog& partition);
 
   // Calls `ready` when the table may be used, possibly immediately. The error is kOverloaded if
   // loading takes too long, and otherwise the reason why the partition accepts no writes.
@@ -136,7 +136,7 @@ class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
   void written(const Status& stored, bool last);
 
   CoreLoop& loop_;
-  std::shared_ptr<Partition> partition_;
+  std::shared_ptr<PartitionLog> partition_;
   GroupTable table_;
   TransactionTable transactions_;
   OffsetsLogs offsets_logs_;

@@ -6,8 +6,7 @@
 #include "server/base/log.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/image_catalog.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/log/partition_log.h"
 
 namespace andyx::server {
 namespace {

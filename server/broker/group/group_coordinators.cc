@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/follow.h"
 #include "server/broker/group/group_coordinator.h"
+#include "server/broker/log/partition_log.h"
 
 namespace andyx::server {
 namespace {
@@ -18,19 +18,11 @@ Result<NodeId> coordinator_in(const Image& image, std::uint32_t partition) {
 
 }  // namespace
 
-std::shared_ptr<GroupCoordinator> GroupCoordinators::of(Partition& partition) {
+std::shared_ptr<GroupCoordinator> GroupCoordinators::of(PartitionLog& partition) {
   std::shared_ptr<GroupCoordinator>& coordinator = coordinators_[partition.index()];
   if (!coordinator || coordinator->is_replaceable())
     coordinator = std::make_shared<GroupCoordinator>(partition);
   return coordinator;
-}
-
-void GroupCoordinators::every_second() {
-  const auto topic = loop_.image().group_topic();
-  if (!topic || loop_.draining()) return;
-  for (const PartitionRecord& record : topic->partitions()) {
-    if (Partition* partition = loop_.find_partition(record.partition_id)) of(*partition);
-  }
 }
 
 void GroupCoordinators::short_tick() {
@@ -51,24 +43,6 @@ OpenTransactions GroupCoordinators::open_transactions() const {
     if (coordinator) all.add(coordinator->open_transactions());
   }
   return all;
-}
-
-void with_group_coordinator(CoreLoop& here, std::uint32_t partition, GroupUse use,
-                            Done<GroupCoordinator*> ready) {
-  const TopicId topic = here.image().group_topic_id;
-  if (topic == 0) return ready(fail(ErrorCode::kNotMain, "this node coordinates no groups"));
-  with_partition(here, topic, partition,
-                 [use, ready = std::move(ready)](Result<Partition*> found) mutable {
-                   if (!found) return ready(std::unexpected(std::move(found.error())));
-                   Partition& main = **found;
-                   if (use != GroupUse::kDescribe || !main.serving())
-                     return main.loop().groups().of(main)->when_ready(use, std::move(ready));
-                   main.loop().main_proofs().prove(
-                       main, [&main, use, ready = std::move(ready)](const Status& proved) mutable {
-                         if (!proved) return ready(std::unexpected(proved.error()));
-                         main.loop().groups().of(main)->when_ready(use, std::move(ready));
-                       });
-                 });
 }
 
 void locate_coordinator(CoreLoop& here, std::uint32_t partition, Done<NodeId> done) {

@@ -1,7 +1,7 @@
 // The group coordinators of one loop: one for each partition of the group topic whose main is on
 // it.
 //
-// Thread: its loop. Owned by CoreLoop.
+// Thread: its loop. Owned by BrokerLoop.
 #pragma once
 
 #include <array>
@@ -16,19 +16,15 @@ namespace andyx::server {
 
 class CoreLoop;
 class GroupCoordinator;
-class Partition;
+class PartitionLog;
 struct OpenTransactions;
 enum class GroupUse : std::uint8_t;
 
 class GroupCoordinators {
  public:
-  explicit GroupCoordinators(CoreLoop& loop) : loop_(loop) {}
-
   // Returns the coordinator of a partition of the group topic whose main is on this loop.
-  std::shared_ptr<GroupCoordinator> of(Partition& partition);
+  std::shared_ptr<GroupCoordinator> of(PartitionLog& partition);
 
-  // Starts the coordinators that no request has started, so that their members can expire.
-  void every_second();
   void short_tick();
   void main_lost(std::uint32_t partition, const Error& reason);
   // Returns the open transactions of all coordinators on this loop.
@@ -37,15 +33,8 @@ class GroupCoordinators {
   void release() { coordinators_ = {}; }
 
  private:
-  CoreLoop& loop_;
   std::array<std::shared_ptr<GroupCoordinator>, kGroupPartitions> coordinators_;
 };
-
-// Calls `ready` once: on the coordinator's loop when its table may be used (see
-// GroupCoordinator::when_ready), or on any loop with an error. That is kNotMain if this node is not
-// the main of that partition of the group topic.
-void with_group_coordinator(CoreLoop& here, std::uint32_t partition, GroupUse use,
-                            Done<GroupCoordinator*> ready);
 
 // Returns the main of a partition of the group topic, and creates that topic on first use. `done`
 // is called on `here`.

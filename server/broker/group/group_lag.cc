@@ -5,9 +5,8 @@
 
 #include "protocol/batch/batch_reader.h"
 #include "server/broker/group/group_positions.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/log/visible_lag.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {
@@ -16,7 +15,7 @@ constexpr std::size_t kAgeSearchBytes = 65'536;
 constexpr int kMaxFurtherAgeReads = 3;
 constexpr std::size_t kMaxAppendTimes = 65'536;
 
-AppendTimes::key_type append_time_key(const Partition& partition, Offset offset) {
+AppendTimes::key_type append_time_key(const PartitionLog& partition, Offset offset) {
   return {partition.id(), partition.core().epoch(), offset};
 }
 
@@ -27,10 +26,10 @@ std::uint64_t age_ms_of(TimeUs stored_us) {
 
 // Reports the age of the first batch from `next` on that has messages, or else of the last batch
 // that was read. A read ends at the stable offset, so the marker before it requires a further one.
-void read_age(Partition& partition, Offset offset, Offset next, int reads_left,
+void read_age(PartitionLog& partition, Offset offset, Offset next, int reads_left,
               std::function<void(std::uint64_t)> found) {
   const auto key = append_time_key(partition, offset);
-  const AppendTimes& known = partition.loop().append_times();
+  const AppendTimes& known = partition.shared().append_times;
   if (const auto time = known.find(key); time != known.end()) return found(age_ms_of(time->second));
   auto report = [&partition, key, offset, reads_left,
                  is_cached = partition.reader().cached(offset) != nullptr,
@@ -45,7 +44,7 @@ void read_age(Partition& partition, Offset offset, Offset next, int reads_left,
     if (header->records() == 0 && reads_left > 0 &&
         header->end_offset() < partition.core().committed_offset())
       return read_age(partition, offset, header->end_offset(), reads_left - 1, std::move(found));
-    AppendTimes& times = partition.loop().append_times();
+    AppendTimes& times = partition.shared().append_times;
     if (times.size() >= kMaxAppendTimes) times.clear();
     // An open transaction may still be aborted.
     if (!is_cached && header->base_offset < partition.core().stable_offset())
@@ -58,7 +57,7 @@ void read_age(Partition& partition, Offset offset, Offset next, int reads_left,
 
 }  // namespace
 
-std::optional<Offset> group_position(Partition& partition, const GroupOnTopic& group) {
+std::optional<Offset> group_position(PartitionLog& partition, const GroupOnTopic& group) {
   const PartitionCore& log = partition.core();
   const auto offset = group.offset_of(partition.index());
   if (offset && (*offset < log.start_offset() || *offset > log.end_offset()))
@@ -66,7 +65,7 @@ std::optional<Offset> group_position(Partition& partition, const GroupOnTopic& g
   return offset;
 }
 
-GroupLag group_lag(Partition& partition, const GroupOnTopic& group) {
+GroupLag group_lag(PartitionLog& partition, const GroupOnTopic& group) {
   const Offset start = partition.core().start_offset();
   const Offset end = std::max(start, partition.core().committed_offset());
   const auto position = group_position(partition, group);
@@ -81,7 +80,7 @@ GroupLag group_lag(Partition& partition, const GroupOnTopic& group) {
   return {next, end - next, assigned ? state : "no consumer is attached"};
 }
 
-std::string_view group_state(Partition& partition, const GroupLag& lag, std::uint64_t messages) {
+std::string_view group_state(PartitionLog& partition, const GroupLag& lag, std::uint64_t messages) {
   const Offset stable = partition.core().stable_offset();
   // A group that has passed the stable offset reads uncommitted records, so it does not wait.
   const bool is_at_stable =
@@ -90,12 +89,12 @@ std::string_view group_state(Partition& partition, const GroupLag& lag, std::uin
   return waits ? kWaitsForTransaction : lag.blocked;
 }
 
-bool is_age_known(Partition& partition, Offset offset) {
+bool is_age_known(PartitionLog& partition, Offset offset) {
   return partition.reader().cached(offset) != nullptr ||
-         partition.loop().append_times().contains(append_time_key(partition, offset));
+         partition.shared().append_times.contains(append_time_key(partition, offset));
 }
 
-void find_age(Partition& partition, Offset offset, std::function<void(std::uint64_t)> found) {
+void find_age(PartitionLog& partition, Offset offset, std::function<void(std::uint64_t)> found) {
   if (!partition.reader().has_transactions())
     return read_age(partition, offset, offset, 0, std::move(found));
   // Most consumers commit the offset of the marker that follows their last message.

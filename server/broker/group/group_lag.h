@@ -14,32 +14,29 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 struct GroupOnTopic;
 
 // Returns the group's committed offset, limited to the log. An offset beyond the end stems from
 // before a restore or a data loss, and counts as the start, because it proves nothing about this
 // log.
-std::optional<Offset> group_position(Partition& partition, const GroupOnTopic& group);
+std::optional<Offset> group_position(PartitionLog& partition, const GroupOnTopic& group);
 
 struct GroupLag {
   Offset next = 0;  // the end of the log if the group has not committed an offset here
   std::uint64_t messages = 0;
   std::string_view blocked;  // a text of protocol/base/blocked_reason.h
 };
-GroupLag group_lag(Partition& partition, const GroupOnTopic& group);
+GroupLag group_lag(PartitionLog& partition, const GroupOnTopic& group);
 
 // Returns the state to show, given the number of `messages` that measure_lag_from() has counted.
-std::string_view group_state(Partition& partition, const GroupLag& lag, std::uint64_t messages);
+std::string_view group_state(PartitionLog& partition, const GroupLag& lag, std::uint64_t messages);
 
-// The append times at which groups stand, so that a group that does not move causes no reads. Each
-// loop has one, which is cleared when it is full.
-using AppendTimes = std::map<std::tuple<PartitionId, MainEpoch, Offset>, TimeUs>;
 // Returns whether find_age() probably needs no read from disk.
-bool is_age_known(Partition& partition, Offset offset);
+bool is_age_known(PartitionLog& partition, Offset offset);
 
 // Calls `found` with the age of the message at `offset`, possibly later. It is not called if the
 // message cannot be read.
-void find_age(Partition& partition, Offset offset, std::function<void(std::uint64_t ms)> found);
+void find_age(PartitionLog& partition, Offset offset, std::function<void(std::uint64_t ms)> found);
 
 }  // namespace andyx::server

@@ -10,7 +10,6 @@
 #include "protocol/base/kafka_group_name.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
-#include "server/broker/group/group_coordinator.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/core/metadata/share_subscription.h"
 
@@ -166,19 +165,6 @@ void collect_local_groups(CoreLoop& here, const GroupQuery& query,
     done(std::move(*groups));
   };
   std::make_shared<GroupCollection>(here, add, std::move(finish))->start(std::move(reads));
-}
-
-void read_group_page(CoreLoop& here, const GroupPageRequest& request, Done<GroupPage> done) {
-  with_group_coordinator(here, request.partition, GroupUse::kRead,
-                         [query = request.query, after = request.after,
-                          done = std::move(done)](Result<GroupCoordinator*> found) mutable {
-                           if (!found) return done(std::unexpected(std::move(found.error())));
-                           GroupCoordinator& coordinator = **found;
-                           coordinator.respond(
-                               GroupUse::kRead,
-                               coordinator.table().list(query, after, coordinator.topic_paths()),
-                               std::move(done));
-                         });
 }
 
 }  // namespace andyx::server

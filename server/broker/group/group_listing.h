@@ -16,7 +16,6 @@
 namespace andyx::server {
 
 class CoreLoop;
-struct GroupPageRequest;
 
 // Passes the committed changes of all coordinators since their `cursors` to `visit`, page by page.
 // A coordinator that is loading or failing over is retried for about two seconds, and then the call
@@ -25,11 +24,7 @@ using VisitGroupPage = std::function<void(std::uint32_t partition, GroupPage& pa
 void read_group_changes(CoreLoop& here, std::span<const GroupCursor> cursors, VisitGroupPage visit,
                         StatusDone done);
 
-// Returns the groups after `after` in one partition of the group topic whose main is this node.
-// Unlike above, `done` may be called on any loop.
-void read_group_page(CoreLoop& here, const GroupPageRequest& request, Done<GroupPage> done);
-
-// Returns such a page from whichever node is the main.
+// Returns the groups after `after` in one partition of the group topic, from its main.
 void fetch_group_page(CoreLoop& here, std::uint32_t partition, const GroupQuery& query,
                       const GroupKey& after, Done<GroupPage> done);
 

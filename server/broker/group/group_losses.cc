@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/group/group_positions.h"
+#include "server/broker/log/partition_log.h"
 
 namespace andyx::server {
 
 // The counters do not survive a restart, but an offset below the start of the log does. A single
 // missing offset is usually the marker of a transaction.
-std::uint64_t expired_for_group(Partition& partition, const GroupOnTopic& group) {
+std::uint64_t expired_for_group(PartitionLog& partition, const GroupOnTopic& group) {
   const Offset start = partition.core().start_offset();
   const std::uint64_t missing =
       start - std::min(start, group.offset_of(partition.index()).value_or(start));
@@ -32,9 +32,9 @@ void GroupLosses::count_if_due() {
   CoreLoop& loop = partition_.loop();
   if (!uncounted_ || !next_count_ms_ || loop.net_loop().now_ms() < *next_count_ms_) return;
   next_count_ms_.reset();
-  loop.node().group_positions.latest(loop, [this, weak = partition_.weak_from_this(),
-                                            deletion = *std::exchange(uncounted_, std::nullopt)](
-                                               const Result<KnownGroups>& groups) {
+  loop.node().group_positions->latest(loop, [this, weak = partition_.weak_from_this(),
+                                             deletion = *std::exchange(uncounted_, std::nullopt)](
+                                                const Result<KnownGroups>& groups) {
     if (weak.expired()) return;
     next_count_ms_ = 0;
     if (!groups) return add(deletion);

@@ -8,14 +8,16 @@
 #include <cstdint>
 #include <optional>
 
-#include "server/broker/group/group_index.h"
+#include "protocol/base/ids.h"
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
+struct GroupOnTopic;
+class GroupsByTopic;
 
 // Returns how many messages of the partition the group has lost, as far as this node knows.
-std::uint64_t expired_for_group(Partition& partition, const GroupOnTopic& group);
+std::uint64_t expired_for_group(PartitionLog& partition, const GroupOnTopic& group);
 
 class GroupLosses {
  public:
@@ -24,7 +26,7 @@ class GroupLosses {
     bool has_markers = false;
   };
 
-  explicit GroupLosses(Partition& partition) : partition_(partition) {}
+  explicit GroupLosses(PartitionLog& partition) : partition_(partition) {}
 
   void add(const Deletion& deletion);
   // Starts to count the deletions so far. With many groups, it lets them accumulate for a while.
@@ -33,7 +35,7 @@ class GroupLosses {
  private:
   void count(const Deletion& deletion, const GroupsByTopic& groups);
 
-  Partition& partition_;
+  PartitionLog& partition_;
   std::optional<Deletion> uncounted_;
   std::optional<std::uint64_t> next_count_ms_ = 0;  // empty while the groups are being queried
 };

@@ -4,8 +4,7 @@
 #include <utility>
 
 #include "server/broker/keys/key_indexer.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/log/partition_log.h"
 
 namespace andyx::server {
 

@@ -13,11 +13,11 @@
 namespace andyx::server {
 
 class KeyIndexer;
-class Partition;
+class PartitionLog;
 
 class IndexHealth {
  public:
-  IndexHealth(Partition& partition, const KeyIndexer& indexer)
+  IndexHealth(PartitionLog& partition, const KeyIndexer& indexer)
       : partition_(partition), indexer_(indexer) {}
 
   IndexState state() const { return state_; }
@@ -29,7 +29,7 @@ class IndexHealth {
   void close();  // Withdraws the report permanently.
 
  private:
-  Partition& partition_;
+  PartitionLog& partition_;
   const KeyIndexer& indexer_;
   IndexState state_ = IndexState::kReady;
   std::optional<IndexState> reported_;

@@ -7,8 +7,7 @@
 #include "protocol/net/environment.h"
 #include "server/base/log.h"
 #include "server/broker/keys/partition_keys.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/log/partition_log.h"
 #include "storage/background_budget.h"
 
 namespace andyx::server {
@@ -24,20 +23,22 @@ constexpr std::size_t kTailMemoryDivisor = 8, kBytesPerTailRow = 64;
 
 }  // namespace
 
-KeyIndexer::KeyIndexer(Partition& partition)
+KeyIndexer::KeyIndexer(PartitionLog& partition, PartitionKeys& owner)
     : partition_(partition),
+      owner_(owner),
       tail_memory_(partition.loop().node().memory.charge(MemoryKind::kKeys)) {}
 
 bool KeyIndexer::is_enabled() const { return partition_.topic().effective.key_index; }
 
 IndexedLog KeyIndexer::log() const {
   const PartitionCore& core = partition_.core();
-  return {.topic = partition_.topic_id(),
-          .keeps_history = !partition_.topic().effective.compaction.enabled(),
-          .start = std::max(core.start_offset(), partition_.tier().source().state().start_offset),
-          .end = core.end_offset(),
-          .local_start = partition_.tier().local_start(),
-          .copy = &partition_.replicated_log(false).copy()};
+  return {
+      .topic = partition_.topic_id(),
+      .keeps_history = !partition_.topic().effective.compaction.enabled(),
+      .start = std::max(core.start_offset(), partition_.location().source().state().start_offset),
+      .end = core.end_offset(),
+      .local_start = partition_.location().local_start(),
+      .copy = &partition_.messages().copy()};
 }
 
 // ---- The tail ----
@@ -127,11 +128,10 @@ bool KeyIndexer::work(bool is_timer) {
   if (is_ready() && !is_timer && !is_tail_full() &&
       core.stable_offset() < head_.indexed_offset + kOffsetsPerIndexStep)
     return false;
-  if (loop.draining() || loop.find_copy(partition_.id()) != &partition_ || partition_.removed() ||
-      core.failed() || partition_.replicated_log(false).cutting())
+  if (loop.draining() || !partition_.is_open() || core.failed() || partition_.messages().cutting())
     return false;
   auto step = std::make_unique<IndexStep>(IndexStep{.partition = partition_.id(),
-                                                    .source = partition_.tier().source(),
+                                                    .source = partition_.location().source(),
                                                     .write = {.expected = head_, .head = head_}});
   if (!plan(*step, is_timer)) return false;
   is_stepping_ = true;
@@ -161,10 +161,10 @@ bool KeyIndexer::work(bool is_timer) {
               }
               finished(*step);
               work();
-              keep->keys().index_changed();
+              owner_.index_changed();
             });
       },
-      reads_log ? partition_.tier().pool_for(head_.indexed_offset) : nullptr, true);
+      reads_log ? partition_.location().pool_for(head_.indexed_offset) : nullptr, true);
   return true;
 }
 

@@ -15,11 +15,12 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
+class PartitionKeys;
 
 class KeyIndexer {
  public:
-  explicit KeyIndexer(Partition& partition);
+  KeyIndexer(PartitionLog& partition, PartitionKeys& owner);
 
   // Returns whether the index and the tail together have all messages.
   bool is_ready() const { return has_index() && tail_.from() <= head_.indexed_offset; }
@@ -54,7 +55,8 @@ class KeyIndexer {
   void plan_restart(IndexStep& step);
   void finished(IndexStep& step);
 
-  Partition& partition_;
+  PartitionLog& partition_;
+  PartitionKeys& owner_;
   storage::KeyIndexHead head_;  // as it is stored, if is_loaded_
   KeyTail tail_;
   MemoryCharge tail_memory_;

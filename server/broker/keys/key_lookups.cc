@@ -9,10 +9,10 @@
 #include "protocol/base/key_limits.h"
 #include "server/base/log.h"
 #include "server/broker/keys/partition_keys.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/subscription/cursor_log.h"
 #include "server/core/keys/key_rules.h"
 
 namespace andyx::server {
@@ -27,8 +27,11 @@ constexpr std::size_t kMaxExtractOnLoopBytes = 16 * limits::kKiB;
 
 }  // namespace
 
-KeyLookups::KeyLookups(Partition& partition, KeyIndexer& indexer)
+KeyLookups::KeyLookups(PartitionLog& partition, PartitionKeys& owner, CursorLog& cursor_log,
+                       KeyIndexer& indexer)
     : partition_(partition),
+      owner_(owner),
+      cursor_log_(cursor_log),
       indexer_(indexer),
       cache_memory_(partition.loop().node().memory.charge(MemoryKind::kKeys)) {}
 
@@ -236,14 +239,14 @@ void KeyLookups::await_confirmation(const Ptr& lookup) {
   if (step != KeyResultStep::kProveMain) {
     const bool needs_start = step == KeyResultStep::kRecordStart;
     Status may = partition_.check_not_isolated();
-    if (may) may = partition_.cursor_log().may_confirm();
+    if (may) may = cursor_log_.may_confirm();
     if (may && wait(lookup, kAwaitCommitMs)) return needs_start ? record_start() : void();
     if (may)
       may = fail(ErrorCode::kOverloaded,
                  partition_.describe() + ": the replicas have not committed the latest change");
     return state.failed(may.error());
   }
-  partition_.loop().main_proofs().prove(partition_, [this, lookup](const Status& proved) {
+  partition_.main_proofs().prove(partition_, [this, lookup](const Status& proved) {
     if (!check_term(*lookup)) return;
     if (proved) return lookup->confirmed(lookup);
     // The error of a record that was written for the proof could mean "maybe stored".
@@ -256,7 +259,7 @@ void KeyLookups::await_confirmation(const Ptr& lookup) {
 // If this fails, the waiting lookups try again with the next tick.
 void KeyLookups::record_start() {
   if (std::exchange(is_recording_start_, true)) return;
-  partition_.cursor_log().record_log_start(
+  cursor_log_.record_log_start(
       [this, term = term_, start = partition_.core().start_offset()](const Status& recorded) {
         is_recording_start_ = false;
         if (!recorded || term != term_) return;
@@ -284,7 +287,7 @@ void KeyLookups::read_messages(const Ptr& lookup) {
       }
     }
   }
-  submit(lookup, std::move(fetch), partition_.tier().pool_for(first));
+  submit(lookup, std::move(fetch), partition_.location().pool_for(first));
 }
 
 void KeyLookups::messages_fetched(const Ptr& lookup, KeyFetch& fetch) {
@@ -327,7 +330,7 @@ bool KeyLookups::wait(const Ptr& lookup, std::uint64_t limit_ms) {
   if (lookup->until_ms_ == 0) lookup->until_ms_ = now_ms + limit_ms;
   if (now_ms >= lookup->until_ms_) return false;
   waiting_.push_back(lookup);
-  partition_.keys().start_ticking();
+  owner_.start_ticking();
   return true;
 }
 
@@ -371,7 +374,7 @@ void KeyLookups::start_fetches(std::vector<std::pair<Ptr, KeyFetch>> fetches, Re
   CoreLoop& loop = partition_.loop();
   ++loop.counters().read_tasks;
   loop.off_loop(
-      [this, &loop, keep = partition_.shared_from_this(), source = partition_.tier().source(),
+      [this, &loop, keep = partition_.shared_from_this(), source = partition_.location().source(),
        fetches = std::move(fetches)]() mutable {
         for (auto& [lookup, fetch] : fetches)
           fetch.run(*loop.node().shard, data_log(keep->id()), source,

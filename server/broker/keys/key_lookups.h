@@ -19,7 +19,7 @@
 
 namespace andyx::server {
 
-class Partition;
+class CursorLog;
 
 // The state of one request. Its owner fills in the first members, and derives from it.
 struct KeyLookup {
@@ -58,7 +58,8 @@ class KeyLookups {
  public:
   using Ptr = KeyLookup::Ptr;
 
-  KeyLookups(Partition& partition, KeyIndexer& indexer);
+  KeyLookups(PartitionLog& partition, PartitionKeys& owner, CursorLog& cursor_log,
+             KeyIndexer& indexer);
 
   // Calls found(), after waiting for the index and for open transactions if necessary. Without
   // keys, it needs no index.
@@ -90,7 +91,9 @@ class KeyLookups {
   void submit(const Ptr& lookup, KeyFetch fetch, ReadPool* pool = nullptr);
   void start_fetches(std::vector<std::pair<Ptr, KeyFetch>> fetches, ReadPool* pool);
 
-  Partition& partition_;
+  PartitionLog& partition_;
+  PartitionKeys& owner_;
+  CursorLog& cursor_log_;
   KeyIndexer& indexer_;
   KeyCache cache_;
   MemoryCharge cache_memory_;

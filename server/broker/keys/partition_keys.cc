@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "protocol/base/try.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/memory/waiting_memory.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/subscription/cursor_log.h"
 
 namespace andyx::server {
 namespace {
@@ -109,8 +109,10 @@ struct PartitionKeys::Write final : KeyLookup {
   std::optional<FailedCondition> rejection;
 };
 
-PartitionKeys::PartitionKeys(Partition& partition)
-    : partition_(partition), indexer_(partition), lookups_(partition, indexer_) {}
+PartitionKeys::PartitionKeys(PartitionLog& partition, CursorLog& cursor_log)
+    : partition_(partition),
+      indexer_(partition, *this),
+      lookups_(partition, *this, cursor_log, indexer_) {}
 
 PartitionKeys::~PartitionKeys() = default;
 

@@ -19,7 +19,7 @@ namespace andyx::server {
 
 class PartitionKeys {
  public:
-  explicit PartitionKeys(Partition& partition);
+  PartitionKeys(PartitionLog& partition, CursorLog& cursor_log);
   ~PartitionKeys();
 
   // Results and rejections are linearizable. kBadArgument: the topic has no index, or the key
@@ -58,7 +58,7 @@ class PartitionKeys {
   void wake_watchers(bool all);
   void tick();
 
-  Partition& partition_;
+  PartitionLog& partition_;
   KeyIndexer indexer_;
   IndexHealth health_{partition_, indexer_};
   KeyLookups lookups_;

@@ -7,8 +7,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/log/partition_log.h"
 #include "server/core/partition/state_keys.h"
 #include "server/runtime/durable_rows.h"
 
@@ -138,7 +137,7 @@ void AbortIndex::reset(const Recovered& recovered) {
 }
 
 std::optional<AbortedTransactions> AbortIndex::cached(Offset from, Offset to) const {
-  if (from < std::max(cached_from_, partition_.tier().remote().end())) return std::nullopt;
+  if (from < std::max(cached_from_, partition_.location().remote().end())) return std::nullopt;
   std::vector<AbortedTransaction> found;
   auto row = std::ranges::lower_bound(
       cached_, from, {}, [](const AbortRow& each) { return each.transaction.marker_offset; });
@@ -181,7 +180,7 @@ void AbortIndex::start_advanced(Offset start) {
     loop_.net_loop().post([this, keep = std::move(keep), from, next = first.value_or(from)] {
       trimming_ = false;
       first_marker_ = std::min(first_marker_, next);
-      if (next > from) start_advanced(partition_.tier().local_start());
+      if (next > from) start_advanced(partition_.location().local_start());
     });
   });
 }

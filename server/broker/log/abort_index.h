@@ -3,7 +3,8 @@
 //
 // A look-up is complete only below the stable offset. It is needed only for transactional batches.
 //
-// Thread: the partition's loop; the free functions block, on any other thread. Owned by Partition.
+// Thread: the partition's loop; the free functions block, on any other thread. Owned by
+// PartitionLog.
 #pragma once
 
 #include <cstddef>
@@ -18,7 +19,7 @@
 namespace andyx::server {
 
 class CoreLoop;
-class Partition;
+class PartitionLog;
 struct Image;
 
 // Returns the aborted transactions that overlap [from, to). Call it after reading the batches: it
@@ -44,7 +45,7 @@ class AbortIndex {
   // before anything is appended after a start or a truncation. Blocks.
   static Result<Recovered> recover(storage::StorageShard& shard, PartitionId id);
 
-  AbortIndex(CoreLoop& loop, Partition& partition) : loop_(loop), partition_(partition) {}
+  AbortIndex(CoreLoop& loop, PartitionLog& partition) : loop_(loop), partition_(partition) {}
 
   // Returns the aborted transactions that overlap [from, to), or nothing if storage must be read.
   std::optional<AbortedTransactions> cached(Offset from, Offset to) const;
@@ -63,7 +64,7 @@ class AbortIndex {
   static constexpr std::size_t kMaxCachedRows = 1024;
 
   CoreLoop& loop_;
-  Partition& partition_;
+  PartitionLog& partition_;
   std::vector<AbortRow> cached_;  // all rows with a marker from cached_from_ on, in order
   Offset cached_from_ = 0;
   Offset first_marker_ = kNoOffset;  // no stored row has a lower one

@@ -7,9 +7,8 @@
 #include <utility>
 
 #include "protocol/batch/batch_reader.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/loop/log_ids.h"
-#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {
@@ -81,14 +80,14 @@ void ClientReads::wait_for_messages(Reading reading) {
   }
   reading.heal_until_ms = 0;
   parked_.push_back(std::move(reading));
-  loop_.add_parked(partition_.id());
+  partition_.shared().parked.insert(partition_.id());
 }
 
 void ClientReads::read_failed(Reading reading, Error error) {
   if (error.go_on_at > reading.next && loop_.net_loop().now_ms() < reading.heal_until_ms) {
     const Offset next = reading.next;
     const std::uint64_t until_ms = reading.heal_until_ms;
-    return loop_.healing().wait(
+    return partition_.repairs().wait(
         data_log(partition_.id()), next, until_ms,
         [this, keep = partition_.shared_from_this(), reading = std::move(reading)]() mutable {
           proceed(std::move(reading));
@@ -176,7 +175,7 @@ void ClientReads::expire(std::uint64_t now_ms) {
   for (Reading& parked :
        take_parked([now_ms](const Reading& one) { return one.request.deadline_ms <= now_ms; }))
     give({}, parked.request.offset, std::move(parked.done));
-  if (!parked_.empty()) loop_.add_parked(partition_.id());
+  if (!parked_.empty()) partition_.shared().parked.insert(partition_.id());
 }
 
 void ClientReads::stable_offset_moved() {

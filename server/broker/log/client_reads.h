@@ -21,12 +21,12 @@
 namespace andyx::server {
 
 class CoreLoop;
-class Partition;
+class PartitionLog;
 class PartitionReader;
 
 class ClientReads {
  public:
-  ClientReads(CoreLoop& loop, const Partition& partition, PartitionReader& reader,
+  ClientReads(CoreLoop& loop, const PartitionLog& partition, PartitionReader& reader,
               TrafficMeter& traffic)
       : loop_(loop), partition_(partition), reader_(reader), traffic_(traffic) {}
 
@@ -83,7 +83,7 @@ class ClientReads {
   void note_empty(Offset from, Offset to);
 
   CoreLoop& loop_;
-  const Partition& partition_;
+  const PartitionLog& partition_;
   PartitionReader& reader_;
   TrafficMeter& traffic_;
   std::vector<Reading> parked_;  // long polls

@@ -6,9 +6,8 @@
 #include <utility>
 
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/loop/replication_control.h"
-#include "server/broker/replica/partition.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
@@ -62,9 +61,7 @@ bool DiscardWatch::has_uncommitted_acks() const {
 void DiscardWatch::stepped_down() {
   if (!std::exchange(row_ahead_, false)) return;
   // If this write fails, the row remains an upper bound.
-  partition_.loop()
-      .writes(partition_.id())
-      .add({}, {row_for(newest_)}, [](ErrorCode) {}, Awaited::kNo);
+  partition_.writes().add({}, {row_for(newest_)}, [](ErrorCode) {}, Awaited::kNo);
 }
 
 storage::StatePut DiscardWatch::row_for(Acknowledged ack) const {

@@ -5,7 +5,7 @@
 // does not hold its newest acknowledgement. Either way the loss is logged and recorded in the
 // metadata, from where every node reports it.
 //
-// Thread: the partition's loop. A member of Partition.
+// Thread: the partition's loop. A member of PartitionLog.
 #pragma once
 
 #include <memory>
@@ -19,11 +19,12 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 
 class DiscardWatch {
  public:
-  DiscardWatch(Partition& partition, const LocalCopy& copy) : partition_(partition), copy_(copy) {}
+  DiscardWatch(PartitionLog& partition, const LocalCopy& copy)
+      : partition_(partition), copy_(copy) {}
 
   // Returns the key of the row that says what may have been acknowledged before a crash.
   static std::string row_key(PartitionId id);
@@ -53,7 +54,7 @@ class DiscardWatch {
   void report(DiscardedRange range);
   void send_reports();
 
-  Partition& partition_;
+  PartitionLog& partition_;
   const LocalCopy& copy_;
   Acknowledged newest_;         // of the batches that were at risk; after a crash, an upper bound
   bool row_ahead_ = false;      // the row may include batches that were not acknowledged

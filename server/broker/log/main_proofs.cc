@@ -9,9 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/assembly/routing.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/log/partition_log.h"
+#include "server/broker/loop/across_loops.h"
 
 namespace andyx::server {
 namespace {
@@ -19,7 +18,7 @@ namespace {
 // At the default failure timeout.
 constexpr std::uint64_t kAwaitCatchUpMs = 200, kProveMainMs = 2'000;
 
-Status unconfirmed_main(const Partition& partition) {
+Status unconfirmed_main(const PartitionLog& partition) {
   return fail(ErrorCode::kNotMain,
               partition.describe() +
                   ": this node cannot confirm that it is still the main, because it cannot reach "
@@ -30,7 +29,7 @@ Status unconfirmed_main(const Partition& partition) {
 
 struct MainProofs::Round {
   struct Call {
-    std::shared_ptr<Partition> partition;
+    std::shared_ptr<PartitionLog> partition;
     StatusDone done;  // null once it has been called
   };
 
@@ -40,11 +39,11 @@ struct MainProofs::Round {
   std::list<RoundPtr>::iterator position;
 };
 
-bool MainProofs::is_needed(const Partition& partition) {
+bool MainProofs::is_needed(const PartitionLog& partition) {
   return partition.replication().replicas.size() > 1;
 }
 
-void MainProofs::prove(Partition& partition, StatusDone done) {
+void MainProofs::prove(PartitionLog& partition, StatusDone done) {
   assert(loop_.net_loop().on_loop_thread());
   if (!is_needed(partition))
     return done(partition.serving() ? Status{} : std::unexpected(partition.not_main()));
@@ -58,7 +57,7 @@ void MainProofs::prove(Partition& partition, StatusDone done) {
   ++gathering_->unfinished;
 }
 
-void MainProofs::prove_by_record(Partition& partition, StatusDone done) {
+void MainProofs::prove_by_record(PartitionLog& partition, StatusDone done) {
   const RoundPtr round = add_round();
   round->calls.push_back({.partition = partition.shared_from_this(), .done = std::move(done)});
   round->unfinished = 1;
@@ -105,18 +104,17 @@ void MainProofs::commit_records(const RoundPtr& round) {
   if (std::exchange(round->commits_records, true)) return;
   for (std::size_t index = 0; index < round->calls.size(); ++index) {
     if (!round->calls[index].done) continue;
-    const std::shared_ptr<Partition> partition = round->calls[index].partition;
+    const std::shared_ptr<PartitionLog> partition = round->calls[index].partition;
     if (!partition->serving()) {
       finish(round, index, std::unexpected(partition->not_main()));
       continue;
     }
-    partition->cursor_log().prove_main(
-        [this, weak = std::weak_ptr(round), index](const Status& committed) {
-          const RoundPtr waiting = weak.lock();
-          if (!waiting || !waiting->calls[index].done) return;
-          if (committed || !waiting->awaits_catch_up || !waiting->calls[index].partition->serving())
-            finish(waiting, index, committed);
-        });
+    partition->prove_by_record([this, weak = std::weak_ptr(round), index](const Status& committed) {
+      const RoundPtr waiting = weak.lock();
+      if (!waiting || !waiting->calls[index].done) return;
+      if (committed || !waiting->awaits_catch_up || !waiting->calls[index].partition->serving())
+        finish(waiting, index, committed);
+    });
   }
 }
 

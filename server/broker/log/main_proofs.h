@@ -17,22 +17,22 @@
 namespace andyx::server {
 
 class CoreLoop;
-class Partition;
+class PartitionLog;
 
 class MainProofs {
  public:
   explicit MainProofs(CoreLoop& loop) : loop_(loop) {}
 
   // Returns false if the partition has no other replica that could be elected.
-  static bool is_needed(const Partition& partition);
+  static bool is_needed(const PartitionLog& partition);
 
   // Calls `done` once it is certain that no other main had been elected when this call began, and
   // the partition still serves. Otherwise, it fails with kNotMain or the error of the record, after
   // about 2 seconds at most.
   // `done` is called from within this call only if no proof is needed.
-  void prove(Partition& partition, StatusDone done);
+  void prove(PartitionLog& partition, StatusDone done);
   // Does the same, but only by a record, even if there is no other replica.
-  void prove_by_record(Partition& partition, StatusDone done);
+  void prove_by_record(PartitionLog& partition, StatusDone done);
 
   // Drops the calls that wait, after all loops have stopped.
   void release() {

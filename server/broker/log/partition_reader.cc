@@ -7,10 +7,9 @@
 #include "frame_generated.h"
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/source/log_source.h"
 #include "server/core/batch/gaps_and_markers.h"
 
@@ -56,8 +55,7 @@ Result<std::vector<SharedBytes>> batches_in(Result<LogRun> run) {
 Offset PartitionReader::stable_offset() const { return core_.stable_offset(); }
 
 bool PartitionReader::has_transactions() const {
-  return met_transaction_ || !core_.producers().transactions().empty() ||
-         partition_.cursor_log().note_version() != 0;
+  return met_transaction_ || !core_.producers().transactions().empty() || partition_.is_mirrored();
 }
 
 void PartitionReader::committed_moved() {
@@ -157,12 +155,13 @@ void PartitionReader::fetch(Offset offset, std::size_t max_bytes, Fetched fetche
 void PartitionReader::read_again(Offset offset, std::size_t max_bytes, Fetched fetched,
                                  LogView view) {
   ++healing_waits_;
-  loop_.healing().wait(data_log(partition_.id()), offset, loop_.net_loop().now_ms() + kReadAgainMs,
-                       [this, keep = partition_.shared_from_this(), offset, max_bytes, view,
-                        fetched = std::move(fetched)]() mutable {
-                         --healing_waits_;
-                         fetch(offset, max_bytes, std::move(fetched), view);
-                       });
+  partition_.repairs().wait(data_log(partition_.id()), offset,
+                            loop_.net_loop().now_ms() + kReadAgainMs,
+                            [this, keep = partition_.shared_from_this(), offset, max_bytes, view,
+                             fetched = std::move(fetched)]() mutable {
+                              --healing_waits_;
+                              fetch(offset, max_bytes, std::move(fetched), view);
+                            });
 }
 
 // ---- Conversions for native readers ----
@@ -224,7 +223,7 @@ void PartitionReader::read_together(std::span<const ShortRead> reads, Isolation 
   std::size_t wanted_bytes = 0;
   for (const auto& [reader, offset, max_bytes] : reads) {
     parts.push_back({reader, reader->prepare(offset, max_bytes, stored_view(isolation), nullptr)});
-    parts.back().read.source = reader->partition_.tier().source();
+    parts.back().read.source = reader->partition_.location().source();
     wanted_bytes += max_bytes;
   }
   ++loop.counters().read_tasks;
@@ -266,7 +265,7 @@ void PartitionReader::read_stored_until(Offset offset, std::size_t max_bytes, Lo
                      if (read || read.error().go_on_at <= offset || !partition_.serving() ||
                          loop_.net_loop().now_ms() >= heal_until_ms)
                        return done(std::move(read));
-                     loop_.healing().wait(
+                     partition_.repairs().wait(
                          data_log(partition_.id()), offset, heal_until_ms,
                          [this, keep = partition_.shared_from_this(), offset, max_bytes, view,
                           options, heal_until_ms, done = std::move(done)]() mutable {
@@ -302,8 +301,8 @@ void PartitionReader::post_result(LogRun run, RunRead done) {
 }
 
 void PartitionReader::submit(LogRead read) {
-  read.source = partition_.tier().source();
-  ReadPool* const pool = partition_.tier().pool_for(read.offset);
+  read.source = partition_.location().source();
+  ReadPool* const pool = partition_.location().pool_for(read.offset);
   ++loop_.counters().read_tasks;
   loop_.off_loop([this, read = std::move(read)]() mutable { read_in_pool(std::move(read)); }, pool);
 }
@@ -334,12 +333,12 @@ void PartitionReader::read_in_pool(LogRead read) {
     if (!run && run.error().code == ErrorCode::kOverloaded &&
         !read.source->remote().holds(read.offset)) {
       read.room.reset();
-      return loop_.disks().retry_read(
+      return partition_.disks().retry_read(
           [this, again = std::move(read)]() mutable { submit(std::move(again)); });
     }
     // The batches may have left the disk since the read was submitted.
     if (!run && !read.source->remote().holds(read.offset) &&
-        partition_.tier().source().remote().holds(read.offset))
+        partition_.location().source().remote().holds(read.offset))
       return submit(std::move(read));
     if (run) finish_run(read, *run);
     read.room.reset();  // the new owner charges the batches
@@ -411,7 +410,7 @@ void PartitionReader::resolve(protocol::StartKind kind, std::int64_t value,
       break;
   }
   if (core_.end_offset() == 0) return found(Offset{0});
-  partition_.tier().query<Offset>(
+  partition_.location().query<Offset>(
       false, [value](const LogSource& log) { return log.find_time(value); },
       [found = std::move(found), clamp](const Result<Offset>& offset) {
         found(offset ? Result<Offset>(clamp(*offset)) : offset);
@@ -419,8 +418,8 @@ void PartitionReader::resolve(protocol::StartKind kind, std::int64_t value,
 }
 
 void PartitionReader::peek(Offset offset, std::size_t max_bytes, Fetched fetched) {
-  if (const RemoteLog remote = partition_.tier().source().remote(); remote.holds(offset)) {
-    return partition_.tier().query<std::vector<SharedBytes>>(
+  if (const RemoteLog remote = partition_.location().source().remote(); remote.holds(offset)) {
+    return partition_.location().query<std::vector<SharedBytes>>(
         false,
         [remote, offset](const LogSource&) -> Result<std::vector<SharedBytes>> {
           const auto placeholder = remote.placeholder(offset);
@@ -443,8 +442,9 @@ void PartitionReader::peek(Offset offset, std::size_t max_bytes, Fetched fetched
 }
 
 void PartitionReader::bytes_from(Offset offset, std::function<void(Result<std::uint64_t>)> found) {
-  loop_.off_loop([this, keep = partition_.shared_from_this(), source = partition_.tier().source(),
-                  offset, found = std::move(found)]() mutable {
+  loop_.off_loop([this, keep = partition_.shared_from_this(),
+                  source = partition_.location().source(), offset,
+                  found = std::move(found)]() mutable {
     auto bytes = source.bytes_from(offset);
     loop_.net_loop().post([keep = std::move(keep), bytes = std::move(bytes),
                            found = std::move(found)] { found(bytes); });

@@ -5,7 +5,7 @@
 // only version 1 batches and gaps: Kafka batches and sparse batches are converted, and markers and
 // aborted batches become gaps.
 //
-// Thread: the partition's loop. Owned by Partition.
+// Thread: the partition's loop. Owned by PartitionLog.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +33,7 @@ namespace andyx::server {
 
 class CoreLoop;
 class LogSource;
-class Partition;
+class PartitionLog;
 class PartitionCore;
 
 // Returns the view of stored batches that Kafka consumers with this isolation level get.
@@ -46,7 +46,7 @@ class PartitionReader {
   // A read that comes to corrupt messages waits this long for another replica to supply them.
   static constexpr std::uint64_t kReadHealsWithinMs = 2'000;
 
-  PartitionReader(CoreLoop& loop, const Partition& partition, const PartitionCore& core,
+  PartitionReader(CoreLoop& loop, const PartitionLog& partition, const PartitionCore& core,
                   TailCache& cache, TrafficMeter& traffic)
       : loop_(loop),
         partition_(partition),
@@ -146,7 +146,7 @@ class PartitionReader {
   friend class TieredReads;
 
   struct LogRead {
-    std::shared_ptr<const Partition> keep;
+    std::shared_ptr<const PartitionLog> keep;
     Offset offset = 0;
     std::size_t max_bytes = 0;
     LogView view = LogView::kCommitted;
@@ -183,7 +183,7 @@ class PartitionReader {
   void finish_run(const LogRead& read, LogRun& run);
 
   CoreLoop& loop_;
-  const Partition& partition_;
+  const PartitionLog& partition_;
   const PartitionCore& core_;
   TailCache& cache_;
   ClientReads client_reads_;

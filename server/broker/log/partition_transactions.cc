@@ -10,9 +10,8 @@
 
 #include "server/base/log.h"
 #include "server/broker/calls/transaction_calls.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/loop/log_ids.h"
-#include "server/broker/replica/partition.h"
 #include "server/core/batch/kafka_batch.h"
 
 namespace andyx::server {
@@ -44,7 +43,7 @@ bool was_committed(const std::vector<StoredTransaction>& known, const Transactio
   });
 }
 
-void log_lost_marker(const Partition& partition, const OpenTransaction& open, bool commit) {
+void log_lost_marker(const PartitionLog& partition, const OpenTransaction& open, bool commit) {
   log::warn("ending a transaction whose marker was lost",
             {{"partition", partition.describe()},
              {"producer_id", open.transaction.producer_id},
@@ -52,7 +51,7 @@ void log_lost_marker(const Partition& partition, const OpenTransaction& open, bo
              {"outcome", commit ? "commit" : "abort"}});
 }
 
-Error previous_is_open(const Partition& partition, ProducerId producer_id) {
+Error previous_is_open(const PartitionLog& partition, ProducerId producer_id) {
   return {ErrorCode::kTransactionBusy,
           fmt::format("{}: the previous transaction of producer {} cannot be ended yet",
                       partition.describe(), producer_id)};
@@ -221,7 +220,7 @@ bool PartitionTransactions::every_second(TimeUs now_us) {
 
 bool PartitionTransactions::log_has_corrupt_range() const {
   // Storage stops listing a range before the participant is told of the repaired batches.
-  if (partition_.loop().healing().damaged(partition_.id())) return true;
+  if (partition_.repairs().damaged(partition_.id())) return true;
   return std::ranges::count(partition_.loop().node().shard->lost(), data_log(partition_.id()),
                             &storage::LostStretch::log) > 0;
 }

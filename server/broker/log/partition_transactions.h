@@ -2,7 +2,7 @@
 // the coordinator before the first write of a transaction, writes markers, and ends transactions
 // whose marker was lost. See docs/internals/transactional-logs.md.
 //
-// Thread: the partition's loop. Owned by Partition.
+// Thread: the partition's loop. Owned by PartitionLog.
 #pragma once
 
 #include <cstdint>
@@ -15,11 +15,11 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 
 class PartitionTransactions {
  public:
-  PartitionTransactions(Partition& partition, PartitionCore& core)
+  PartitionTransactions(PartitionLog& partition, PartitionCore& core)
       : partition_(partition), core_(core) {}
 
   // Appends a transactional batch, with acks quorum whatever the request specifies. The batches of
@@ -59,7 +59,7 @@ class PartitionTransactions {
   void find_orphans(std::vector<OpenTransaction> suspects);
   void resolve_orphan(const OpenTransaction& suspect);
 
-  Partition& partition_;
+  PartitionLog& partition_;
   PartitionCore& core_;
   // The first batch of each producer waits for the coordinator, and the others wait behind it.
   // Their memory charges bound them.

@@ -6,12 +6,10 @@
 #include "protocol/base/count_text.h"
 #include "protocol/base/try.h"
 #include "protocol/batch/expiry_mark.h"
-#include "server/broker/assembly/routing.h"
-#include "server/broker/keys/partition_keys.h"
 #include "server/broker/log/dedup_recover.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/log/producer_fence.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/loop/across_loops.h"
 #include "server/core/base/output_producer.h"
 #include "server/core/base/redrive_producer.h"
 #include "server/core/batch/gaps_and_markers.h"
@@ -60,10 +58,9 @@ bool is_new_batch(PartitionCore& core, const batch::Header& header, ByteSpan bat
 }
 
 // Returns why new outputs have to stay pending at their source.
-Status check_takes_outputs(Partition& partition) {
+Status check_takes_outputs(PartitionLog& partition) {
   ANDYX_TRY(check_writable(partition.loop().image(), partition.topic()));
-  const PartitionKeys* const keys = partition.keys_if_used();
-  if (keys != nullptr && keys->indexer().holds_back_producers())
+  if (partition.is_key_index_behind())
     return fail(ErrorCode::kOverloaded, partition.describe() + ": the key index is catching up");
   return check_active(partition.topic());
 }
@@ -137,8 +134,7 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
     const ErrorCode code = produced.error().code;
     const bool gap = code == ErrorCode::kOutOfSequence || code == ErrorCode::kUnknownProducer;
     // What follows a batch that a full disk refused is refused for the same reason.
-    if (code == ErrorCode::kDiskFull ||
-        (gap && partition_.loop().disks().is_full(partition_.id()))) {
+    if (code == ErrorCode::kDiskFull || (gap && partition_.disks().is_full(partition_.id()))) {
       return refuse(waiter.done, ErrorCode::kDiskFull, why_refused(ErrorCode::kDiskFull));
     }
     return waiter.fail({.code = code,
@@ -251,8 +247,8 @@ void ProduceQueue::append_marker(const TransactionMarker& marker, StatusDone sto
     // If all batches of the transaction were rejected, a marker would only move the end of a
     // read-only log. A former main or a corrupt replica cannot tell whether there are any.
     if (partition_.topic().effective.read_only && !transactions.is_open(marker.producer_id) &&
-        !partition_.loop().healing().damaged(partition_.id()))
-      return partition_.loop().main_proofs().prove(partition_, std::move(stored));
+        !partition_.repairs().damaged(partition_.id()))
+      return partition_.main_proofs().prove(partition_, std::move(stored));
     return append_internal(batch::make_marker({.producer_id = checked->producer_id,
                                                .producer_epoch = checked->epoch,
                                                .transaction_number = checked->number,
@@ -290,7 +286,7 @@ void ProduceQueue::answer(std::uint64_t token, ErrorCode error) {
 void ProduceQueue::hand_over(Waiter waiter) {
   const Offset end = waiter.produced.end_offset;
   const Appended appended = acknowledgement(waiter);
-  partition_.loop().hand_overs().add(
+  partition_.shared().replication.hand_overs.add(
       {partition_.topic_id(), partition_.index(), log_.copy().epochs.last_epoch()}, end,
       [waiter = std::move(waiter), appended,
        where = partition_.describe()](bool committed) mutable {

@@ -1,7 +1,7 @@
 // Producers of a partition that wait for an answer: takes their batches, and answers when these are
 // stored as durably as asked, or why they are not.
 //
-// Thread: the partition's loop. Owned by Partition.
+// Thread: the partition's loop. Owned by PartitionLog.
 #pragma once
 
 #include <cstdint>
@@ -16,12 +16,12 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 class ReplicatedLog;
 
 class ProduceQueue {
  public:
-  ProduceQueue(Partition& partition, PartitionCore& core, ReplicatedLog& log)
+  ProduceQueue(PartitionLog& partition, PartitionCore& core, ReplicatedLog& log)
       : partition_(partition), core_(core), log_(log) {}
 
   // `batch` is verified and is the caller's only use of those bytes: they are patched in place.
@@ -73,7 +73,7 @@ class ProduceQueue {
   void refuse(AppendDone& done, ErrorCode error, const std::string& why) const;
   std::uint8_t copies(protocol::Acks acks) const;
 
-  Partition& partition_;
+  PartitionLog& partition_;
   PartitionCore& core_;
   ReplicatedLog& log_;
   AckQueue<Waiter> waiters_;                           // of a main without other copies

@@ -6,10 +6,9 @@
 
 #include "protocol/base/try.h"
 #include "server/broker/log/dedup_recover.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/log/snapshot_keys.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/log_ids.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/source/log_source.h"
 #include "server/core/partition/state_keys.h"
 #include "server/runtime/durable_rows.h"
@@ -263,7 +262,7 @@ bool ProducerSnapshot::delete_below(Offset start) {
                        [this] {
                          deletion_deadline_.reset();
                          // A truncation repeats the deletion when it has finished.
-                         if (!partition_.replicated_log(false).cutting())
+                         if (!partition_.messages().cutting())
                            partition_.shorten_log(std::exchange(pending_start_, 0));
                        });
   return true;
@@ -294,7 +293,7 @@ bool ProducerSnapshot::is_mostly_obsolete() const {
 }
 
 void ProducerSnapshot::advance() {
-  if (closed_ || writing_ || core_.failed() || partition_.replicated_log(false).cutting()) return;
+  if (closed_ || writing_ || core_.failed() || partition_.messages().cutting()) return;
   if (stored_.covered == core_.end_offset() && !has_only_expired_) requested_ = false;
   if (requested_ && !captured_) {
     // The replay may have skipped a corrupt range. The older encoding would hide that from the next
@@ -365,7 +364,7 @@ ProducerSnapshot::Captured ProducerSnapshot::capture(bool is_corrupt) {
 
   next.ids.update(id, core_.dedup(), end, puts);
   if (is_checkpoint_due(next)) {
-    next.checkpoints.add(id, table, partition_.tier().local_start(), end, puts);
+    next.checkpoints.add(id, table, partition_.location().local_start(), end, puts);
     next.bytes_since_checkpoint = 0;
   }
   return captured;
@@ -389,9 +388,7 @@ void ProducerSnapshot::write(const Captured& captured) {
     }
     keep->write_ended();
   };
-  partition_.loop()
-      .writes(partition_.id())
-      .add({}, captured.puts, std::move(written), Awaited::kNo);
+  partition_.writes().add({}, captured.puts, std::move(written), Awaited::kNo);
 }
 
 }  // namespace andyx::server

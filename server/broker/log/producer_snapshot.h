@@ -6,7 +6,7 @@
 // snapshot is a full one in the older encoding. From that level on, the same write also stores the
 // new message ids, and sometimes a checkpoint.
 //
-// Thread: the partition's loop. Owned by Partition. The static functions block, on any thread.
+// Thread: the partition's loop. Owned by PartitionLog. The static functions block, on any thread.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,7 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 
 class ProducerSnapshot {
  public:
@@ -59,7 +59,7 @@ class ProducerSnapshot {
   static Result<std::vector<storage::StatePut>> delta_deletions(const storage::StorageShard& shard,
                                                                 PartitionId id);
 
-  ProducerSnapshot(Partition& partition, PartitionCore& core)
+  ProducerSnapshot(PartitionLog& partition, PartitionCore& core)
       : partition_(partition), core_(core) {}
 
   // Continues after recover(), and requests a snapshot so that the replay is not repeated.
@@ -101,7 +101,7 @@ class ProducerSnapshot {
   Captured capture(bool is_corrupt);
   void write(const Captured& captured);
 
-  Partition& partition_;
+  PartitionLog& partition_;
   PartitionCore& core_;
   Stored stored_;
   std::optional<Captured> captured_;  // until it is durable

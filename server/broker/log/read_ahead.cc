@@ -5,9 +5,8 @@
 #include <utility>
 
 #include "protocol/batch/batch_reader.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/replica/partition.h"
 
 namespace andyx::server {
 namespace {

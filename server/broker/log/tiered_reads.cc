@@ -4,16 +4,15 @@
 #include <utility>
 #include "protocol/batch/batch_reader.h"
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/source/remote_storage.h"
 
 namespace andyx::server {
 
-RemoteLog TieredReads::remote() const { return partition_.tier().source().remote(); }
+RemoteLog TieredReads::remote() const { return partition_.location().source().remote(); }
 
 bool TieredReads::holds(Offset offset) const {
-  const RemoteRange& range = partition_.tier().remote();
+  const RemoteRange& range = partition_.location().remote();
   return range.start <= offset && offset < range.end();
 }
 
@@ -34,7 +33,7 @@ void TieredReads::find_messages_end(Offset to, Done<Offset> done) {
   const auto turn = lookups_.emplace(lookups_.end());
   *turn = take_turn(
       [this, keep = partition_.shared_from_this(), to, turn, then = std::move(done)]() mutable {
-        partition_.tier().query<Offset>(
+        partition_.location().query<Offset>(
             false,
             [to](const LogSource& source) {
               return source.remote().holds(to - 1) ? source.remote().messages_end(to) : Offset{0};
@@ -88,8 +87,8 @@ Result<LogRun> TieredReads::read_cached(Offset offset, std::size_t max_bytes,
 void TieredReads::log_failure(Offset offset, const Error& error) const {
   RemoteStorage* const storage = partition_.loop().node().remote.get();
   if (storage == nullptr) return;
-  const auto object =
-      storage->cache.unreadable().take_for_log(partition_.tier().remote().chunks.folder, offset);
+  const auto object = storage->cache.unreadable().take_for_log(
+      partition_.location().remote().chunks.folder, offset);
   if (!object) return;
   log::error("a consumer cannot read tiered messages", {{"partition", partition_.describe()},
                                                         {"object", object->key},

@@ -17,7 +17,7 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 
 // The state of a reader at an unreadable offset (see blocked_reason.h).
 inline constexpr std::string_view kWaitsForObjectStore = "waiting for the object store";
@@ -31,7 +31,7 @@ class TieredReads {
     auto operator<=>(const Wanted&) const = default;
   };
 
-  TieredReads(const Partition& partition, PartitionReader& reader)
+  TieredReads(const PartitionLog& partition, PartitionReader& reader)
       : partition_(partition), reader_(reader) {}
 
   bool holds(Offset offset) const;
@@ -67,7 +67,7 @@ class TieredReads {
   void finish(const Wanted& wanted, const Result<LogRun>& run);
   void log_failure(Offset offset, const Error& error) const;
 
-  const Partition& partition_;
+  const PartitionLog& partition_;
   PartitionReader& reader_;
   std::map<Wanted, Read> reads_;  // each ends within seconds of getting its turn
   std::list<std::shared_ptr<FairTurns::Turn>> lookups_;  // one for each request in flight

@@ -4,9 +4,8 @@
 #include <utility>
 
 #include "protocol/base/try.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/loop/log_ids.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/source/log_source.h"
 #include "server/core/batch/kafka_batch.h"
 
@@ -57,7 +56,7 @@ Status search_stretches(const LogRange& range, Rank rank, MayMatch may_match,
 
 // Runs `search(LogRange)` over the committed messages, on the read pool.
 template <typename Search>
-void search_off_loop(Partition& partition, Isolation isolation, Search search,
+void search_off_loop(PartitionLog& partition, Isolation isolation, Search search,
                      TimeLookupDone done) {
   if (!partition.serving()) return done(std::unexpected(partition.not_main()));
   CoreLoop& loop = partition.loop();
@@ -66,7 +65,7 @@ void search_off_loop(Partition& partition, Isolation isolation, Search search,
       *loop.node().shard, data_log(partition.id()), core.start_offset(),
       isolation == Isolation::kReadCommitted ? core.stable_offset() : core.committed_offset()};
   if (range.from >= range.to) return done(TimeLookupResult(std::nullopt));
-  partition.tier().query<std::optional<batch::TimestampedOffset>>(
+  partition.location().query<std::optional<batch::TimestampedOffset>>(
       false,
       [range, search](const LogSource& log) {
         return search({range.shard, range.log,
@@ -131,7 +130,7 @@ TimeLookupResult search_max_timestamp(const LogRange& range) {
   return batch::first_with_max_timestamp(best.span(), range.from);
 }
 
-void find_timestamp(Partition& partition, std::int64_t timestamp_ms, Isolation isolation,
+void find_timestamp(PartitionLog& partition, std::int64_t timestamp_ms, Isolation isolation,
                     TimeLookupDone done) {
   search_off_loop(
       partition, isolation,
@@ -139,7 +138,7 @@ void find_timestamp(Partition& partition, std::int64_t timestamp_ms, Isolation i
       std::move(done));
 }
 
-void find_max_timestamp(Partition& partition, Isolation isolation, TimeLookupDone done) {
+void find_max_timestamp(PartitionLog& partition, Isolation isolation, TimeLookupDone done) {
   search_off_loop(partition, isolation, search_max_timestamp, std::move(done));
 }
 

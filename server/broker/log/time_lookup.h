@@ -18,18 +18,18 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 
 // The value is empty if there is no such message.
 using TimeLookupResult = Result<std::optional<batch::TimestampedOffset>>;
 using TimeLookupDone = std::move_only_function<void(TimeLookupResult)>;
 
 // Finds the first message whose timestamp is at least `timestamp_ms`.
-void find_timestamp(Partition& partition, std::int64_t timestamp_ms, Isolation isolation,
+void find_timestamp(PartitionLog& partition, std::int64_t timestamp_ms, Isolation isolation,
                     TimeLookupDone done);
 
 // Finds the first message that has the largest timestamp.
-void find_max_timestamp(Partition& partition, Isolation isolation, TimeLookupDone done);
+void find_max_timestamp(PartitionLog& partition, Isolation isolation, TimeLookupDone done);
 
 // The offsets [from, to) of a log; `to` is a batch boundary.
 struct LogRange {

@@ -4,9 +4,7 @@
 #include <utility>
 
 #include "protocol/batch/batch_reader.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
-#include "server/broker/subscription/subscription.h"
+#include "server/broker/log/partition_log.h"
 
 namespace andyx::server {
 namespace {
@@ -22,7 +20,7 @@ constexpr std::size_t kHiddenScanBytes = limits::kMiB;
 constexpr int kMaxHiddenScansPerLoop = 16;
 
 // Counts the markers of other producers that follow an open transaction, as far as they are cached.
-std::uint64_t unstable_markers(Partition& partition, Offset from) {
+std::uint64_t unstable_markers(PartitionLog& partition, Offset from) {
   from = std::max(from, partition.reader().stable_offset());
   if (from >= partition.core().committed_offset()) return 0;
   const LogRun run =
@@ -32,15 +30,15 @@ std::uint64_t unstable_markers(Partition& partition, Offset from) {
       [](const SharedBytes& bytes) { return batch::read_header(bytes.span())->is_marker(); }));
 }
 
-void scan_hidden(Partition& partition, Offset from, int reads_left,
+void scan_hidden(PartitionLog& partition, Offset from, int reads_left,
                  std::move_only_function<void()> done) {
   PartitionReader& reader = partition.reader();
   const Offset start = partition.core().start_offset();
   reader.hidden().drop_below(start);
   const Offset next =
-      reader.hidden().next_unscanned(std::max(from, partition.tier().local_start()));
+      reader.hidden().next_unscanned(std::max(from, partition.location().local_start()));
   if (reads_left == 0 || next >= reader.stable_offset() || !partition.serving()) return done();
-  int& scans = partition.loop().hidden_scans();
+  int& scans = partition.shared().hidden_scans;
   if (scans >= kMaxHiddenScansPerLoop && reader.cached(next) == nullptr) return done();
   ++scans;
   reader.peek(next, kHiddenScanBytes,
@@ -59,25 +57,11 @@ void scan_hidden(Partition& partition, Offset from, int reads_left,
 
 }  // namespace
 
-void measure_subscription_lag(Partition& partition, SubscriptionId subscription, LagFound found) {
-  auto report = [&partition, subscription, found = std::move(found)]() mutable {
-    Subscription* const served = partition.subscriptions().find(subscription);
-    if (served == nullptr) return;
-    const SubscriptionCore& core = served->core();
-    const std::uint64_t lag = core.stats().lag;
-    const std::uint64_t hidden = partition.reader().hidden().count(
-        [&core](Offset offset) { return core.next_unanswered(offset); });
-    found(lag - std::min(lag, hidden));
-  };
-  Subscription* const served = partition.subscriptions().find(subscription);
-  if (served == nullptr || !partition.reader().has_transactions() ||
-      served->core().stats().lag == 0)
-    return report();
-  scan_hidden(partition, served->core().oldest_unanswered(), kMaxHiddenScanReads,
-              std::move(report));
+void scan_hidden(PartitionLog& partition, Offset from, std::move_only_function<void()> done) {
+  scan_hidden(partition, from, kMaxHiddenScanReads, std::move(done));
 }
 
-void measure_lag_from(Partition& partition, Offset next, LagFound found) {
+void measure_lag_from(PartitionLog& partition, Offset next, LagFound found) {
   auto report = [&partition, next, found = std::move(found)]() mutable {
     const Offset end = std::max(next, partition.core().committed_offset());
     const std::uint64_t hidden = partition.reader().hidden().count([next](Offset offset) {
@@ -90,7 +74,7 @@ void measure_lag_from(Partition& partition, Offset next, LagFound found) {
   scan_hidden(partition, next, kMaxHiddenScanReads, std::move(report));
 }
 
-bool is_held_by_transaction(Partition& partition) {
+bool is_held_by_transaction(PartitionLog& partition) {
   const auto open = partition.core().producers().transactions().open_transactions();
   return !open.empty() && net::wall_time_us() - open.front().began_us > kLongTransactionUs;
 }

@@ -15,20 +15,20 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 
 using LagFound = std::move_only_function<void(std::uint64_t messages)>;
 
-// Does not call `found` if the subscription is no longer served here.
-void measure_subscription_lag(Partition& partition, SubscriptionId subscription, LagFound found);
+// Continues the scan from `from`, which adds to PartitionReader::hidden().
+void scan_hidden(PartitionLog& partition, Offset from, std::move_only_function<void()> done);
 
 // Counts the messages from `next` to the committed offset, for a Kafka consumer group.
-void measure_lag_from(Partition& partition, Offset next, LagFound found);
+void measure_lag_from(PartitionLog& partition, Offset next, LagFound found);
 
 // The state of a reader that has read everything before such a transaction (see blocked_reason.h).
 inline constexpr std::string_view kWaitsForTransaction = "waiting for an open transaction";
 
 // Returns true if a transaction has been open on the partition for more than a few seconds.
-bool is_held_by_transaction(Partition& partition);
+bool is_held_by_transaction(PartitionLog& partition);
 
 }  // namespace andyx::server

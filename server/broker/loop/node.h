@@ -20,7 +20,6 @@
 #include "server/base/limit_monitor.h"
 #include "server/base/memory_budget.h"
 #include "server/base/service_hold.h"
-#include "server/broker/group/group_positions.h"
 #include "server/broker/loop/allowance.h"
 #include "server/broker/loop/ignored_configs.h"
 #include "server/broker/loop/log_ids.h"
@@ -28,7 +27,6 @@
 #include "server/broker/loop/partitioner_watch.h"
 #include "server/broker/loop/producer_ids.h"
 #include "server/broker/loop/replication_throttle.h"
-#include "server/broker/session/authentication.h"
 #include "server/cluster/metadata_pulls.h"
 #include "server/cluster/node_links.h"
 #include "server/core/cluster/node_sessions.h"
@@ -44,6 +42,7 @@ class Cleaner;
 class ClusterController;
 class DiskCommands;
 class DiskSet;
+class GroupPositions;
 class Introductions;
 class JwtKeys;
 class CoreLoop;
@@ -102,7 +101,7 @@ struct Node {
   Introductions* introductions = nullptr;     // any thread; null: probes are not answered
   // Connections of a loop to other nodes; empty: there are none. On that loop's thread.
   std::function<std::unique_ptr<NodeLinks>(net::Loop&, NodeLinks::Events&)> make_links;
-  GroupPositions group_positions;
+  std::shared_ptr<GroupPositions> group_positions;
   std::shared_ptr<ActivityRecorder> activity;  // null: no history is recorded
   std::vector<std::unique_ptr<CoreLoop>> loops;
 

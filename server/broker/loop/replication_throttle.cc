@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
 #include "server/core/metadata/cluster_scope.h"
 
 namespace andyx::server {
@@ -16,21 +15,23 @@ ReplicationThrottle::ReplicationThrottle(std::string_view role)
           fmt::format("{}{}.replication.throttled.replicas", setting::kKafkaPrefix, role)) {}
 
 std::uint64_t ReplicationThrottle::rate_for(CoreLoop& loop, PartitionId id, NodeId replica) const {
-  const Partition* const partition = loop.find_copy(id);
-  if (partition == nullptr) return 0;
-  if (const std::uint64_t rate = kafka_rate(loop, *partition); rate != 0) return rate;
-  const PartitionRecord* const record =
-      loop.image().find_partition(partition->topic_id(), partition->index());
-  return record != nullptr && record->joining == replica ? move_rate(loop.image()) : 0;
+  const Image& image = loop.image();
+  const PartitionRef* const ref = image.loads.replicas_of(loop.node_id()).find(id);
+  if (ref == nullptr) return 0;
+  if (const std::uint64_t rate = kafka_rate(loop, *image.find_topic(ref->topic), ref->index);
+      rate != 0)
+    return rate;
+  return image.partition(*ref).joining == replica ? move_rate(image) : 0;
 }
 
-std::uint64_t ReplicationThrottle::kafka_rate(CoreLoop& loop, const Partition& partition) const {
+std::uint64_t ReplicationThrottle::kafka_rate(CoreLoop& loop, const Topic& topic,
+                                              std::uint32_t index) const {
   const NodeId self = loop.node().config.node_id;
-  const auto& of_topic = partition.topic().own.values;
+  const auto& of_topic = topic.own.values;
   const auto listed = of_topic.find(replicas_setting_);
   if (listed == of_topic.end() ||
-      (listed->second != "*" && !fmt::format(",{},", listed->second)
-                                     .contains(fmt::format(",{}:{},", partition.index(), self))))
+      (listed->second != "*" &&
+       !fmt::format(",{},", listed->second).contains(fmt::format(",{}:{},", index, self))))
     return 0;
   const auto& of_cluster = cluster_settings(loop.image()).values;
   auto rate = of_cluster.find(broker_setting(self, rate_key_));

@@ -15,7 +15,7 @@
 namespace andyx::server {
 
 class CoreLoop;
-class Partition;
+struct Topic;
 
 class ReplicationThrottle {
  public:
@@ -29,7 +29,7 @@ class ReplicationThrottle {
   void charge(std::size_t bytes, std::uint64_t rate);
 
  private:
-  std::uint64_t kafka_rate(CoreLoop& loop, const Partition& partition) const;
+  std::uint64_t kafka_rate(CoreLoop& loop, const Topic& topic, std::uint32_t index) const;
 
   const std::string rate_key_, replicas_setting_;
   std::atomic<std::uint64_t> paid_us_{0};

@@ -2,7 +2,7 @@
 // share is full, and disconnects stalled clients if waiting does not help. Frontends use it through
 // ConnectionMemory. The shares are separate, so stalled consumers do not stop producers.
 //
-// Thread-safe, unless a method says otherwise. Node owns it, and the first CoreLoop creates it.
+// Thread-safe, unless a method says otherwise. Node owns it, and the first BrokerLoop creates it.
 #pragma once
 
 #include <array>

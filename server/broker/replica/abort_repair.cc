@@ -106,13 +106,12 @@ void prepare_transactions_for_repair(Partition& partition, const std::vector<Sha
         [done = std::move(done), status = std::move(status)]() mutable { done(status); });
   };
   // This empty write completes after those of all markers below `to`.
-  loop.writes(partition.id())
-      .add_from_reserve(
-          {}, {},
-          [&loop, correct = std::move(correct)](ErrorCode) mutable {
-            loop.off_loop(std::move(correct));
-          },
-          Awaited::kNo);
+  partition.writes().add_from_reserve(
+      {}, {},
+      [&loop, correct = std::move(correct)](ErrorCode) mutable {
+        loop.off_loop(std::move(correct));
+      },
+      Awaited::kNo);
 }
 
 }  // namespace andyx::server

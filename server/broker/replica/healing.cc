@@ -115,19 +115,6 @@ std::vector<SharedBytes> lost_batches(const storage::LostStretch& stretch,
 
 }  // namespace
 
-std::vector<SharedBytes> batches_of(const NodeFrame& answer) {
-  std::vector<SharedBytes> batches;
-  const auto* body = answer.frame->body_as_ReplicaReadReply();
-  if (body == nullptr || body->batches() == nullptr) return batches;
-  const auto views = batch::split_batches({body->batches()->data(), body->batches()->size()});
-  if (!views) return batches;
-  for (const ByteSpan view : *views) {
-    const auto at = static_cast<std::size_t>(view.data() - answer.bytes.data());
-    batches.push_back(answer.bytes.slice(at, view.size()));
-  }
-  return batches;
-}
-
 // ---- What is lost ----
 
 void Healing::look() {
@@ -148,9 +135,9 @@ void Healing::look() {
 }
 
 void Healing::tell_damaged() {
-  std::set<PartitionId> damaged = loop_.disks().on_full_disks();
+  std::set<PartitionId> damaged = disks_.on_full_disks();
   for (const auto& [key, wound] : wounds_) damaged.insert(partition_of(key.first));
-  for (const auto& [partition, why] : loop_.unopened()) damaged.insert(partition);
+  for (const auto& [partition, why] : replicas_.unopened()) damaged.insert(partition);
   if (auto* control = loop_.node().replication) {
     for (const PartitionId id : damaged) {
       if (!damaged_.contains(id)) control->copy_damaged(id, true);
@@ -228,7 +215,7 @@ void Healing::short_tick() {
 void Healing::tend(Wound& wound) {
   const storage::LogId log = wound.stretch.log;
   const std::uint64_t now_ms = loop_.net_loop().now_ms();
-  Partition* const copy = loop_.find_copy(partition_of(log));
+  Partition* const copy = replicas_.find_copy(partition_of(log));
   wound.again_ms = now_ms + kAgainMs;
   if (copy == nullptr || copy->removed()) return;
   if (wound.asked.insert(kMemory).second) {
@@ -335,7 +322,7 @@ void Healing::ask(Wound& wound, NodeId node) {
   wound.under_way = true;
   ++under_way_;
   Offset compact_to = 0;
-  if (Partition* const copy = loop_.find_copy(partition_of(stretch.log))) {
+  if (Partition* const copy = replicas_.find_copy(partition_of(stretch.log))) {
     const CompactionMarks& marks = copy->replicated_log(is_internal(stretch.log)).copy().marks;
     compact_to = marks.needed_to_restore(stretch.from, stretch.to);
   }
@@ -392,7 +379,7 @@ bool Healing::ask_store(Wound& wound, Partition& copy) {
 }
 
 void Healing::answered(const storage::LostStretch& stretch, NodeId node, Result<NodeFrame> answer) {
-  Partition* const copy = loop_.find_copy(partition_of(stretch.log));
+  Partition* const copy = replicas_.find_copy(partition_of(stretch.log));
   const auto* body = answer ? answer->frame->body_as_ReplicaReadReply() : nullptr;
   const bool has_nothing =
       body != nullptr && (body->batches() == nullptr || body->batches()->size() == 0);
@@ -446,7 +433,7 @@ void Healing::fill(Wound& wound, Partition& copy) {
 
 // Lost messages are counted before the log says so: what is counted twice is known.
 void Healing::restore(const storage::LostStretch& stretch, Patch patch) {
-  Partition* const copy = loop_.find_copy(partition_of(stretch.log));
+  Partition* const copy = replicas_.find_copy(partition_of(stretch.log));
   std::vector<storage::StatePut> puts;
   if (copy != nullptr && !is_internal(stretch.log)) {
     for (const SharedBytes& bytes : patch.batches) {
@@ -469,7 +456,7 @@ void Healing::restore(const storage::LostStretch& stretch, Patch patch) {
       [this, id = copy->id(), puts = std::move(puts),
        put_in_place = std::move(put_in_place)](const Status& prepared) mutable {
         if (puts.empty()) return put_in_place(prepared);
-        loop_.cursor_writes(id).add(
+        disks_.cursor_writes(id).add(
             {}, std::move(puts),
             [prepared, put_in_place = std::move(put_in_place)](ErrorCode) mutable {
               put_in_place(prepared);
@@ -481,7 +468,7 @@ void Healing::restore(const storage::LostStretch& stretch, Patch patch) {
 void Healing::restored(const storage::LostStretch& stretch, const Patch& patch,
                        const Status& status) {
   --under_way_;
-  Partition* const copy = loop_.find_copy(partition_of(stretch.log));
+  Partition* const copy = replicas_.find_copy(partition_of(stretch.log));
   const std::string where = copy != nullptr ? copy->describe() : "a removed partition";
   if (Wound* const wound = find(stretch)) {
     wound->under_way = false;

@@ -4,7 +4,7 @@
 // (protocol/batch/lost_batch.h); the other copies take those like any others. Before that, the disk
 // must confirm the corruption. Only --accept-data-loss gives up the batches of a missing file.
 //
-// Thread: its loop. Owned by CoreLoop. Bounded by what storage says is lost
+// Thread: its loop. Owned by BrokerLoop. Bounded by what storage says is lost
 // (limits::kMaxLostStretches), and kAtOnce of it under way.
 #pragma once
 
@@ -16,6 +16,8 @@
 #include <vector>
 
 #include "protocol/net/loop.h"
+#include "server/broker/replica/loop_replicas.h"
+#include "server/broker/replication/loop_replication.h"
 #include "server/cluster/node_links.h"
 #include "server/core/replication/compaction_marks.h"
 #include "server/core/replication/replication_record.h"
@@ -23,35 +25,28 @@
 
 namespace andyx::server {
 
-class CoreLoop;
-class Partition;
-
-// Of an answer to ReplicaRead; none: there were none, or it is no such answer.
-std::vector<SharedBytes> batches_of(const NodeFrame& answer);
-
 // What a copy has of a range of a log.
 struct CopyRange {
   std::vector<SharedBytes> batches{};
   CompactionMarks marks{};
 };
 
-class Healing {
+class Healing final : public Repairs {
  public:
-  explicit Healing(CoreLoop& loop) : loop_(loop) {}
+  Healing(CoreLoop& loop, LoopDisks& disks, LoopReplicas& replicas)
+      : loop_(loop), disks_(disks), replicas_(replicas) {}
 
   // Something has been found, by a read or by the disk's own checks: looked at now. Cheap where
   // nothing is new.
   void look();
   void short_tick();    // every 20 ms
-  void tell_damaged();  // CoreLoop::unopened() has changed
+  void tell_damaged();  // LoopReplicas::unopened() has changed
   void tell_damaged_soon() { is_damage_untold_ = true; }
 
-  // `again` on this loop: when `offset` of the log is not lost any more, or at until_ms.
-  void wait(storage::LogId log, Offset offset, std::uint64_t until_ms, net::Task again);
+  void wait(storage::LogId log, Offset offset, std::uint64_t until_ms, net::Task again) override;
+  bool damaged(PartitionId partition) const override { return damaged_.contains(partition); }
   void release() { waiting_.clear(); }
 
-  // This node's copy has lost something, of messages or of the internal log, or cannot be opened.
-  bool damaged(PartitionId partition) const { return damaged_.contains(partition); }
   // Another copy asks for what it has lost itself.
   void asked_by(PartitionId partition, NodeId node);
   // Copies with damage that is known and not repaired, as far as this node has heard of it.
@@ -108,6 +103,8 @@ class Healing {
   Wound* find(const storage::LostStretch& stretch);
 
   CoreLoop& loop_;
+  LoopDisks& disks_;
+  LoopReplicas& replicas_;
   std::uint64_t seen_changes_ = 0;
   std::map<Key, Wound> wounds_;
   std::set<PartitionId> damaged_;

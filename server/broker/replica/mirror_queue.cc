@@ -155,7 +155,7 @@ void MirrorQueue::respond(bool accepted, bool needs_proof, Done<MirrorState> don
                      partition_.cursor_log().committed_note()});
   };
   if (!needs_proof) return report({});
-  partition_.loop().main_proofs().prove(partition_, std::move(report));
+  partition_.main_proofs().prove(partition_, std::move(report));
 }
 
 Error MirrorQueue::not_stored(ErrorCode code) const {

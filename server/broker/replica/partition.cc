@@ -6,7 +6,6 @@
 
 #include "protocol/base/try.h"
 #include "server/base/log.h"
-#include "server/broker/assembly/routing.h"
 #include "server/broker/keys/partition_keys.h"
 #include "server/broker/log/dedup_recover.h"
 #include "server/broker/log/due_rows.h"
@@ -60,36 +59,18 @@ Result<LostMessages> read_lost_messages(const storage::StorageShard& shard, Part
 
 // ---- Opening ----
 
-Partition::Partition(CoreLoop& loop, std::shared_ptr<const Topic> topic,
-                     const PartitionRecord& record, PartitionCore core)
-    : loop_(loop),
-      id_(record.partition_id),
-      topic_id_(topic->id),
-      index_(record.index),
-      topic_name_(topic->name.path()),
-      internal_(topic->internal()),
-      topic_(std::move(topic)),
-      core_(std::move(core)),
-      log_(loop, *this, id_, false, {}),
-      sole_copy_(loop, id_),
-      discards_(*this, log_.copy()),
-      cache_(loop.cache_budget()),
-      produce_queue_(*this, core_, log_),
-      transactions_(*this, core_),
-      aborts_(loop, *this),
-      reader_(loop, *this, core_, cache_, traffic_),
-      cursor_log_(loop, *this, id_),
-      subscriptions_(*this),
-      due_(loop, *this, core_.end_offset()),
-      retention_(loop, *this, core_.end_offset()) {}
+Partition::Partition(LoopReplicas& owner, LoopSubscriptions& shared,
+                     std::shared_ptr<const Topic> topic, const PartitionRecord& record,
+                     PartitionCore core)
+    : SubscribedLog(shared, std::move(topic), record, std::move(core)), owner_(owner) {}
 
 Partition::~Partition() = default;
 
-Result<std::shared_ptr<Partition>> Partition::open(CoreLoop& loop,
+Result<std::shared_ptr<Partition>> Partition::open(LoopReplicas& owner, LoopSubscriptions& shared,
                                                    const std::shared_ptr<const Topic>& topic,
                                                    const PartitionRecord& record,
                                                    const ReplicationRecord& replication) {
-  auto& shard = *loop.node().shard;
+  auto& shard = *shared.logs.replication.loop.node().shard;
   if (auto whole = finish_cut(shard, record.partition_id); !whole)
     return std::unexpected(whole.error());
   auto recovered = recover_core(shard, record.partition_id, topic->effective.dedup_window_ms);
@@ -99,7 +80,7 @@ Result<std::shared_ptr<Partition>> Partition::open(CoreLoop& loop,
   const auto aborts = AbortIndex::recover(shard, record.partition_id);
   if (!aborts) return std::unexpected(aborts.error());
   auto partition = std::make_shared<Partition>(
-      loop, topic, record, PartitionCore(record.main_epoch, std::move(recovered->core)));
+      owner, shared, topic, record, PartitionCore(record.main_epoch, std::move(recovered->core)));
   partition->lost_messages_ = std::move(*lost);
   partition->aborts_.reset(*aborts);
   partition->tier_.reset(recovered->remote);
@@ -128,16 +109,8 @@ Result<std::shared_ptr<Partition>> Partition::open(CoreLoop& loop,
   }
   partition->adopt(replication);
   partition->producer_snapshot_.reset(recovered->snapshot);
+  partition->is_opened_ = true;
   return partition;
-}
-
-std::string Partition::describe() const {
-  return topic_name_ + " partition " + std::to_string(index_);
-}
-
-std::uint64_t Partition::stored_bytes() const {
-  auto state = loop_.node().shard->log_state(data_log(id_));
-  return state ? state->bytes : 0;
 }
 
 void Partition::apply_topic(const std::shared_ptr<const Topic>& topic) {
@@ -157,37 +130,25 @@ MirrorQueue& Partition::mirror_queue() {
 }
 
 PartitionKeys& Partition::keys() {
-  if (!keys_) keys_ = std::make_unique<PartitionKeys>(*this);
+  if (!keys_) keys_ = std::make_unique<PartitionKeys>(*this, cursor_log_);
   return *keys_;
 }
 
-PartitionOutputs& Partition::outputs() {
-  assert(serving_);
-  if (!outputs_) outputs_ = std::make_unique<PartitionOutputs>(*this);
-  return *outputs_;
+bool Partition::is_key_index_behind() const {
+  return keys_ && keys_->indexer().holds_back_producers();
+}
+
+Offset Partition::indexed_offset() { return keys().indexer().indexed_offset(); }
+
+std::optional<std::string> Partition::key_index_failure() const {
+  if (!keys_ || keys_->health().state() != IndexState::kFailing) return std::nullopt;
+  return keys_->indexer().error();
 }
 
 void Partition::produce(AppendRequest request, MemoryCharge memory, AppendDone done) {
   if (keys_ || request.conditions)
     return keys().produce(std::move(request), std::move(memory), std::move(done));
   produce_unchecked(std::move(request), std::move(memory), std::move(done));
-}
-
-void Partition::produce_unchecked(AppendRequest request, MemoryCharge memory, AppendDone done) {
-  if (request.header.is_transactional())
-    return transactions_.produce(std::move(request), std::move(done), std::move(memory));
-  produce_queue_.produce(request.header, std::move(request.batch), request.epoch, request.acks,
-                         std::move(done), request.newest_ack, std::move(memory),
-                         request.may_overtake, request.conditions.has_value());
-}
-
-// Earlier versions rely on append times that never fall.
-TimeUs Partition::read_clock() {
-  const TimeUs now_us = net::wall_time_us();
-  if (now_us < core_.last_append_time_us() && loop_.node().clock.is_trusted &&
-      loop_.image().feature_level >= FeatureLevel::kLongRunning)
-    core_.follow_clock(now_us);
-  return now_us;
 }
 
 void Partition::append(const PartitionCore::Produced& produced, const batch::Header& header,
@@ -257,15 +218,15 @@ void Partition::write(const batch::Header& header, SharedBytes batch,
   }
   write_begins();
   // Offset commits, like acknowledgements, continue while a full disk rejects messages.
-  WriteQueue& writes = internal_ ? loop_.cursor_writes(id_) : loop_.writes(id_);
-  auto on_written = [self = shared_from_this(), writing = std::move(writing)](ErrorCode error) {
+  WriteQueue& queue = internal_ ? cursor_writes() : writes();
+  auto on_written = [self = self(), writing = std::move(writing)](ErrorCode error) {
     self->written(writing, error);
   };
   // Retention cannot free space above the stable offset, so markers must not wait for space.
   if (header.is_marker())
-    writes.add_from_reserve(std::move(appends), std::move(puts), std::move(on_written), awaited);
+    queue.add_from_reserve(std::move(appends), std::move(puts), std::move(on_written), awaited);
   else
-    writes.add(std::move(appends), std::move(puts), std::move(on_written), awaited);
+    queue.add(std::move(appends), std::move(puts), std::move(on_written), awaited);
 }
 
 void Partition::written(const Writing& batch, ErrorCode error) {
@@ -274,7 +235,7 @@ void Partition::written(const Writing& batch, ErrorCode error) {
   --writes_under_way_;
   if (error == ErrorCode::kOk) {
     core_.durable(batch.to);
-    loop_.batch_stored(batch.size_bytes);
+    owner_.batch_stored(batch.size_bytes);
     producer_snapshot_.appended(batch.size_bytes);
     due_.added(batch.due);
     if (batch.aborted) aborts_.added(*batch.aborted);
@@ -321,20 +282,11 @@ void Partition::answer(std::uint64_t token, ErrorCode error) {
   if (error != ErrorCode::kOk) mirror_queue_->fail_appended(error);
 }
 
-SharedBytes Partition::remembered(Offset offset) {
-  const CachedBatch* found = cache_.find(offset);
-  return found != nullptr && found->base_offset == offset ? found->bytes : SharedBytes{};
-}
-
 // ---- What becomes of messages as time goes ----
-
-void Partition::watch() {
-  if (!std::exchange(watched_, true)) loop_.watch(id_);
-}
 
 bool Partition::every_second(TimeUs now_us, std::size_t& reads_left) {
   // Compaction would make a move to another disk start again.
-  bool is_busy = loop_.disks().is_moving(id_) || compaction_.every_second(now_us, reads_left);
+  bool is_busy = disks().is_moving(id_) || compaction_.every_second(now_us, reads_left);
   if (keys_ && keys_->every_second(reads_left)) is_busy = true;
   if (role_ == Role::kReplica) {  // its start follows its main's, and so do its delayed messages
     const LocalCopy& internal = cursor_log_.log().copy();
@@ -354,7 +306,7 @@ bool Partition::every_second(TimeUs now_us, std::size_t& reads_left) {
 void Partition::advance_start(Offset to, bool asked) {
   to = std::min(to, core_.stable_offset());
   if (to <= core_.start_offset() || !serving_ || core_.failed()) return;
-  const Offset local_start = tier_.local_start();
+  const Offset local_start = location_.local_start();
   if (!producer_snapshot_.delete_below(std::max(to, local_start))) return;
   tier_.start_advanced(to);
   if (to <= local_start)
@@ -371,13 +323,13 @@ void Partition::advance_start(Offset to, bool asked) {
 
 // As replica.
 void Partition::start_moved(Offset start) {
-  if (start > tier_.remote().end()) raise_start(start);
+  if (start > remote_.end()) raise_start(start);
   producer_snapshot_.delete_below(start);
 }
 
 void Partition::follow_remote_range(const RemoteRange& of_main) {
   tier_.follow(of_main);
-  if (!tier_.remote().empty()) raise_start(std::min(of_main.start, tier_.remote().end()));
+  if (!remote_.empty()) raise_start(std::min(of_main.start, remote_.end()));
 }
 
 void Partition::raise_start(Offset start) {
@@ -426,45 +378,6 @@ void Partition::restored(std::span<const SharedBytes> batches) {
 }
 
 // ---- Roles: the image says them ----
-
-Error Partition::not_main() const {
-  const NodeId self = loop_.node().config.node_id;
-  if (is_main() && record_.in_sync.size() < record_.min_in_sync) {
-    return {
-        .code = ErrorCode::kNotMain,
-        .message =
-            describe() +
-            " is unavailable: its main has changed, and fewer than min-in-sync replicas are in sync",
-        .node = self,
-        .specific_remedy = "Start the nodes that hold the partition's other replicas."};
-  }
-  if (is_main())
-    return {ErrorCode::kNotMain, describe() + ": this node is still taking over as its main", self};
-  if (record_.main == 0) return {ErrorCode::kNotMain, describe() + " currently has no main"};
-  return {ErrorCode::kNotMain, describe() + ": its main is node " + std::to_string(record_.main),
-          record_.main == self ? 0 : record_.main};
-}
-
-bool Partition::serves_as_follower() const {
-  const ReplicaCore* const replica = log_.replica();
-  return replica != nullptr && replica->epoch() == record_.main_epoch && replica->matched() &&
-         !replica->in_doubt() && log_.settled() && !core_.failed() &&
-         record_.is_in_sync(loop_.node().config.node_id) && !loop_.healing().damaged(id_) &&
-         holds_lease(loop_);
-}
-
-Status Partition::check_not_isolated() const {
-  const ReplicationControl* const control = loop_.node().replication;
-  if (control == nullptr || !control->is_isolated_from(record_)) return {};
-  // Without another node to try, a client that gets its metadata from this one would stay here.
-  NodeId other = record_.eligible.empty() ? 0 : record_.eligible.front();
-  for (const NodeId node : record_.in_sync) {
-    if (node != record_.main) other = node;
-  }
-  return std::unexpected(Error{ErrorCode::kNotMain,
-                               describe() + ": this node is cut off, and may no longer be the main",
-                               other});
-}
 
 void Partition::adopt(const ReplicationRecord& record) {
   if (deleted_ || removed_) return;
@@ -555,7 +468,7 @@ bool Partition::taken_over() {
     take_over_ = std::make_shared<TakeOver>(loop_, log_, id_, record_.main_epoch, others, [this] {
       if (take_over_) settle_role();
     });
-    take_over_->begin();
+    take_over_->begin(shared_.replication.former_mains);
   }
   return take_over_->finished();
 }
@@ -635,7 +548,7 @@ void Partition::step_down() {
   cache_.clear();
   log::info("no longer the main of a partition",
             {{"partition", describe()}, {"epoch", core_.epoch()}, {"main", record_.main}});
-  loop_.main_lost(topic_id_, index_, gone);
+  owner_.main_lost(topic_id_, index_, gone);
 }
 
 bool Partition::tick_replication() {
@@ -706,7 +619,11 @@ std::vector<std::uint8_t> Partition::state_below(Offset start) {
 }
 
 // The note makes an interrupted cut whole at the next start: rows of delayed messages go with them.
-ReplicatedLog::CutWork Partition::cut_work(const CutLog& cut, ByteSpan state) {
+std::optional<ReplicatedLog::CutWork> Partition::cut_work(const CutLog& cut, ByteSpan state,
+                                                          const RemoteRange& remote) {
+  // A snapshot of the old log must not be stored after the truncation has checked the rows.
+  if (!deleted_ && (producer_snapshot_.writing() || tier_.writing())) return std::nullopt;
+  compaction_.cancel();
   discards_.truncating(cut);
   tier_.truncating(cut.from);
   ReplicatedLog::CutWork work;
@@ -718,11 +635,11 @@ ReplicatedLog::CutWork Partition::cut_work(const CutLog& cut, ByteSpan state) {
     work.reset_puts.push_back(
         {storage::Table::kCursor, producer_snapshot_key(id_), std::move(producers)});
     producer_snapshot_.add_delta_deletions(work.reset_puts);
+    work.reset_puts.push_back(PartitionTier::row(id_, remote));
   }
   // Storage may still have batches below the start, if their deletion waits for a snapshot.
   const Offset start = cut.restart_at ? 0 : std::min(core_.start_offset(), cut.from);
-  work.after = [self = shared_from_this(), &shard, id = id_, start,
-                empty_at = cut.restart_at.value_or(0),
+  work.after = [self = self(), &shard, id = id_, start, empty_at = cut.restart_at.value_or(0),
                 window_ms = topic_->effective.dedup_window_ms]() -> Result<net::Task> {
     if (auto whole = finish_cut(shard, id); !whole) return std::unexpected(whole.error());
     auto recovered = recover_core(shard, id, window_ms, empty_at);
@@ -766,9 +683,9 @@ void Partition::close_removed() {
   // The controller can remove a former main before its successor has copied the end of its log.
   if (!offline_ && discards_.has_uncommitted_acks()) {
     write_begins();  // postpones the deletion
-    loop_.hand_overs().keep_until_taken_over({topic_id_, index_, log_.copy().epochs.last_epoch()},
-                                             log_.copy().end,
-                                             [self = shared_from_this()] { self->write_ended(); });
+    shared_.replication.hand_overs.keep_until_taken_over(
+        {topic_id_, index_, log_.copy().epochs.last_epoch()}, log_.copy().end,
+        [self = self()] { self->write_ended(); });
   }
   free_copy();
 }
@@ -820,7 +737,7 @@ void Partition::free_space() {
                 {{"partition", describe()}, {"error", dropped.error().message}});
     }
   }
-  loop_.writes(id_).add({}, row_deletions(), [](ErrorCode) {}, Awaited::kNo);
+  writes().add({}, row_deletions(), [](ErrorCode) {}, Awaited::kNo);
   due_.remove_all();
   aborts_.remove_all();
 }
@@ -831,10 +748,10 @@ void Partition::free_copy() {
   const bool idle = writes_under_way_ == 0 && !log_.cutting() && !cursor_log_.log().cutting();
   if (!idle || std::exchange(freed_, true)) return;
   if (offline_) {
-    loop_.net_loop().post([self = shared_from_this()] { self->loop_.copy_freed(self->id_); });
+    loop_.net_loop().post([self = self()] { self->owner_.copy_freed(self->id_); });
     return;
   }
-  loop_.off_loop([self = shared_from_this(), rows = row_deletions()]() mutable {
+  loop_.off_loop([self = self(), rows = row_deletions()]() mutable {
     auto& shard = *self->loop_.node().shard;
     Status freed = shard.reset_log(data_log(self->id_), 0, std::move(rows));
     if (freed) freed = shard.reset_log(internal_log(self->id_), 0, {});
@@ -844,7 +761,7 @@ void Partition::free_copy() {
       log::warn("could not delete a replica that is no longer assigned to this node",
                 {{"partition", self->describe()}, {"error", freed.error().message}});
     auto& loop = self->loop_.net_loop();
-    loop.post([self = std::move(self)] { self->loop_.copy_freed(self->id_); });
+    loop.post([self = std::move(self)] { self->owner_.copy_freed(self->id_); });
   });
 }
 

@@ -16,113 +16,57 @@
 #include <vector>
 
 #include "server/broker/compaction/compaction.h"
-#include "server/broker/log/abort_index.h"
-#include "server/broker/log/discard_watch.h"
-#include "server/broker/log/partition_reader.h"
-#include "server/broker/log/partition_transactions.h"
-#include "server/broker/log/produce_queue.h"
-#include "server/broker/log/producer_snapshot.h"
+#include "server/broker/replica/loop_replicas.h"
 #include "server/broker/replica/retention.h"
-#include "server/broker/replication/replicated_log.h"
 #include "server/broker/replication/sole_copy.h"
 #include "server/broker/replication/take_over.h"
-#include "server/broker/subscription/cursor_log.h"
-#include "server/broker/subscription/due_index.h"
-#include "server/broker/subscription/partition_subscriptions.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/broker/tiering/partition_tier.h"
-#include "server/core/metadata/image.h"
-#include "server/core/partition/lost_messages.h"
-#include "server/core/partition/partition_core.h"
-#include "server/core/partition/tail_cache.h"
-#include "server/core/partition/traffic_meter.h"
 
 namespace andyx::server {
 
-class CoreLoop;
 class MirrorQueue;
 class PartitionKeys;
-class PartitionOutputs;
 
-class Partition final : public std::enable_shared_from_this<Partition>,
-                        private ReplicatedLog::Owner {
+class Partition final : public SubscribedLog, private CompactionLimits {
  public:
   // Recovers what storage holds of it; blocks on the disk where there is something (at start).
   // `replication`: of `record`; names this node among the copies.
-  static Result<std::shared_ptr<Partition>> open(CoreLoop& loop,
+  static Result<std::shared_ptr<Partition>> open(LoopReplicas& owner, LoopSubscriptions& shared,
                                                  const std::shared_ptr<const Topic>& topic,
                                                  const PartitionRecord& record,
                                                  const ReplicationRecord& replication);
-  Partition(CoreLoop& loop, std::shared_ptr<const Topic> topic, const PartitionRecord& record,
-            PartitionCore core);
+  Partition(LoopReplicas& owner, LoopSubscriptions& shared, std::shared_ptr<const Topic> topic,
+            const PartitionRecord& record, PartitionCore core);
   ~Partition();
 
-  CoreLoop& loop() const { return loop_; }
-  PartitionId id() const { return id_; }
-  TopicId topic_id() const { return topic_id_; }
-  std::uint32_t index() const { return index_; }
-  std::string describe() const override;  // "tenant/…/topic partition 3", for messages
-  const std::string& topic_name() const { return topic_name_; }  // tenant/…/topic
-  const Topic& topic() const { return *topic_; }                 // as the loop's image has it
-  const PartitionCore& core() const { return core_; }
-  std::uint64_t stored_bytes() const;
-  // Of clients, while it is main.
-  TrafficMeter& traffic() { return traffic_; }
+  std::shared_ptr<Partition> self() { return {shared_from_this(), this}; }
 
-  ProduceQueue& produce_queue() { return produce_queue_; }
   MirrorQueue& mirror_queue();
   PartitionKeys& keys();
   const PartitionKeys* keys_if_used() const { return keys_.get(); }
-  PartitionOutputs& outputs();  // only while it serves
-  PartitionOutputs* outputs_if_used() { return outputs_.get(); }
-  // Appends the batch of a client. The second function skips what PartitionKeys checks, and
-  // therefore accepts a batch with conditions only if it was stored before.
+  // Appends the batch of a client.
   void produce(AppendRequest request, MemoryCharge memory, AppendDone done);
-  void produce_unchecked(AppendRequest request, MemoryCharge memory, AppendDone done);
-  PartitionTransactions& transactions() { return transactions_; }
-  const AbortIndex& aborts() const { return aborts_; }
   const Retention& retention() const { return retention_; }
   PartitionTier& tier() { return tier_; }
   const PartitionTier& tier() const { return tier_; }
   Compaction& compaction() { return compaction_; }
-  ProducerSnapshot& producer_snapshot() { return producer_snapshot_; }
-  DiscardWatch& discards() { return discards_; }
-  PartitionReader& reader() { return reader_; }
-  PartitionSubscriptions& subscriptions() { return subscriptions_; }
-  CursorLog& cursor_log() { return cursor_log_; }
-  const CursorLog& cursor_log() const { return cursor_log_; }
-  // Delayed messages. A new subscription's due cursor begins at due_index().removed_to().
-  DueIndex& due_index() { return due_; }
-  ReplicatedLog& replicated_log(bool internal) { return internal ? cursor_log_.log() : log_; }
 
   // ---- Roles.
   // The partition's record as the image has it now, and the state of its copies' nodes.
   void adopt(const ReplicationRecord& record);
-  bool is_main() const { return role_ == Role::kMain; }
-  // Committed messages may be read, consumers may attach. A main that takes over serves only when
-  // its log end at election is committed; until then, and elsewhere, answer not_main().
-  bool serving() const { return serving_; }
-  // Returns whether this is an intact follower that is certain to be in sync.
-  bool serves_as_follower() const;
-  Error not_main() const;
-  // Fails with kNotMain if a client must not wait here, because new messages can only arrive at a
-  // main that this node would not learn of.
-  Status check_not_isolated() const;
-  bool replicated() const { return record_.replicas.size() > 1; }
-  const ReplicationRecord& replication() const { return record_; }
   // How far each copy is durable, in the order of the record's; kNoOffset: not known.
   std::vector<Offset> replica_offsets() const;
   bool tick_replication();
-  // The copy is taken from this node: everything of it is freed, then CoreLoop::copy_freed.
+  // The copy is taken from this node: everything of it is freed, then LoopReplicas::copy_freed.
   void close_removed();
   void close_offline();  // the same for a replica whose disk has failed, but it deletes nothing
-  bool removed() const { return removed_; }
 
   // Subscriptions come and go with their topic's record, and epochs of named producers rise.
   void apply_topic(const std::shared_ptr<const Topic>& topic);
   // Called while it asks for that (watch). `reads_left`: jobs that the read pool may still be given
   // in this second. False: not needed again for now.
   bool every_second(TimeUs now_us, std::size_t& reads_left);
-  void watch();
   // The topic is gone: answers everybody, frees the space.
   void close_deleted();
   void snapshot_producers() { producer_snapshot_.request(); }
@@ -131,48 +75,33 @@ class Partition final : public std::enable_shared_from_this<Partition>,
     core_.dedup().expire(now_us);
     if (core_.producers().evict_idle(now_us) > 0) producer_snapshot_.producers_expired();
   }
-  void drop_cached_below(Offset offset) { cache_.drop_below(offset); }
 
-  // Returns the time for the next batch.
-  TimeUs read_clock();
-  // Of the produce queue: a batch with its place in the log, to storage and to the other copies.
   void append(const PartitionCore::Produced& produced, const batch::Header& header,
-              SharedBytes batch, protocol::Acks acks, std::uint64_t token);
-  // Messages below `to` are gone, by retention unless somebody `asked` for it. Never back, never
-  // past the stable offset.
-  void advance_start(Offset to, bool asked = false);
-  // Advances the start in storage. Only ProducerSnapshot::delete_below() knows when that is safe.
-  bool shorten_log(Offset start);
+              SharedBytes batch, protocol::Acks acks, std::uint64_t token) override;
+  void advance_start(Offset to, bool asked = false) override;
+  bool shorten_log(Offset start) override;
+  void write_ended() override;
+  bool is_key_index_behind() const override;
 
   // ---- Damage on the disk: what is gone for good is counted, and passed.
-  const LostMessages& lost_messages() const { return lost_messages_; }
   // Messages that are about to be marked as lost in the log here: counted in `puts`, once.
   void count_lost(const batch::Header& header, std::vector<storage::StatePut>& puts);
   // These batches are in the log again, or in it as lost.
   void restored(std::span<const SharedBytes> batches);
-  // The batch that begins at `offset`, committed or not, from memory; empty: not there.
-  SharedBytes remembered(Offset offset) override;
 
   // ---- Of both logs, and of the due index.
-  // A deleted partition frees its space behind the last write.
-  void write_begins() { ++writes_under_way_; }
-  void write_ended();
   void settled() override { settle_role(); }
   void serving_begins() override { serve_if_ready(); }
   void ask_for_new_epoch(MainEpoch epoch) override;
   void pulls_failing(bool failing) override;
-  void propose_internal(const SetProposal& proposal);
-  // The internal log was read by a main that takes over; rows of the due index were removed up to
-  // there.
-  void cursors_loaded(DueKey due_removed_to);
+  void propose_internal(const SetProposal& proposal) override;
+  void cursors_loaded(DueKey due_removed_to) override;
 
   // Notes that a consumer was sent to this follower. If the follower goes offline, the partition
   // asks for a new epoch, because nothing else brings franz-go back within 30 minutes.
   void note_redirect(NodeId follower);
 
  private:
-  enum class Role : std::uint8_t { kNone, kMain, kReplica };
-
   bool has_stranded_consumers() const;
   void settle_role();
   bool knows_this_start() const;
@@ -212,50 +141,28 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   void store(const batch::Header& header, SharedBytes batch, std::vector<storage::StatePut> puts,
              Awaited awaited) override;
   void start_moved(Offset start) override;
-  RemoteRange remote_range() const override { return tier_.remote(); }
+  RemoteRange remote_range() const override { return remote_; }
   void follow_remote_range(const RemoteRange& of_main) override;
   void raise_start(Offset start);
-  ReplicatedLog::CutWork cut_work(const CutLog& cut, ByteSpan state) override;
+  std::optional<ReplicatedLog::CutWork> cut_work(const CutLog& cut, ByteSpan state,
+                                                 const RemoteRange& remote) override;
 
-  CoreLoop& loop_;
-  PartitionId id_;
-  TopicId topic_id_;
-  std::uint32_t index_;
-  std::string topic_name_;
-  bool internal_;  // the topic is one of the server's own
-  std::shared_ptr<const Topic> topic_;
-  PartitionCore core_;
-  ReplicationRecord record_;
-  ReplicatedLog log_;
-  Role role_ = Role::kNone;
+  // CompactionLimits.
+  Offset backup_limit() const override { return tier_.compaction_limit(); }
+  Offset indexed_offset() override;
+  std::optional<std::string> key_index_failure() const override;
+
+  LoopReplicas& owner_;
   std::shared_ptr<TakeOver> take_over_;  // before it leads
-  SoleCopy sole_copy_;
-  DiscardWatch discards_;
+  SoleCopy sole_copy_{shared_.replication, id_};
   std::vector<NodeId> redirected_to_;  // in this epoch
-  bool serving_ = false;
-  TailCache cache_;
-  TrafficMeter traffic_;
-  ProduceQueue produce_queue_;
   std::unique_ptr<MirrorQueue> mirror_queue_;
   std::unique_ptr<PartitionKeys> keys_;
-  PartitionTransactions transactions_;
-  AbortIndex aborts_;
-  PartitionReader reader_;
-  CursorLog cursor_log_;
-  PartitionSubscriptions subscriptions_;
-  DueIndex due_;
-  Retention retention_;
-  Compaction compaction_{*this, log_.marks()};
-  ProducerSnapshot producer_snapshot_{*this, core_};
-  PartitionTier tier_{*this};
-  LostMessages lost_messages_;
+  Retention retention_{loop_, *this, core_.end_offset()};
+  Compaction compaction_{*this, *this, log_.marks()};
+  PartitionTier tier_{*this, remote_};
   bool format_upgraded_ = false;
-  bool watched_ = false;
-  std::uint32_t writes_under_way_ = 0;
-  bool deleted_ = false;
-  bool removed_ = false;
   bool freed_ = false, offline_ = false;
-  std::unique_ptr<PartitionOutputs> outputs_;
 };
 
 }  // namespace andyx::server

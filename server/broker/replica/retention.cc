@@ -7,6 +7,7 @@
 #include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/broker/group/group_lag.h"
+#include "server/broker/group/group_positions.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/replica/partition.h"
@@ -63,6 +64,9 @@ Result<RetentionCore::Found> find_all(const LogSource& source, const RetentionCo
 
 }  // namespace
 
+Retention::Retention(CoreLoop& loop, Partition& partition, Offset end)
+    : loop_(loop), partition_(partition), core_(end), group_losses_(partition) {}
+
 void Retention::every_second(TimeUs now_us, std::size_t& reads_left) {
   if (!core_.active()) return;
   if (!loop_.node().clock.is_trusted) now_us = 0;  // only the size limit applies
@@ -78,7 +82,7 @@ void Retention::every_second(TimeUs now_us, std::size_t& reads_left) {
 void Retention::look_up(const RetentionCore::Look& look) {
   looking_ = true;
   const bool size_is_floor = partition_.topic().effective.size_is_floor;
-  partition_.tier().query<RetentionCore::Found>(
+  partition_.location().query<RetentionCore::Found>(
       true,
       [look, size_is_floor](const LogSource& log) {
         return find_all(log.coarse(), look, size_is_floor);
@@ -181,7 +185,7 @@ Offset Retention::lowest_needed() const {
 }
 
 std::optional<DeletionCandidate::Groups> Retention::read_groups() {
-  const KnownGroups groups = loop_.node().group_positions.if_known(loop_);
+  const KnownGroups groups = loop_.node().group_positions->if_known(loop_);
   if (!groups) return std::nullopt;
   // A group that has not committed here may still read from the start.
   const Offset start = partition_.core().start_offset();

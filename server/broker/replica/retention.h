@@ -27,8 +27,7 @@ OffsetSet handled_dead_letters(Partition& partition);
 
 class Retention {
  public:
-  Retention(CoreLoop& loop, Partition& partition, Offset end)
-      : loop_(loop), partition_(partition), core_(end), group_losses_(partition) {}
+  Retention(CoreLoop& loop, Partition& partition, Offset end);
 
   // The log ends at `end`, and may be another one than before; without a policy.
   void restart(Offset end) {

@@ -6,7 +6,7 @@
 #include "frame_generated.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/replication/replicated_log.h"
 #include "server/core/metadata/partition_replication.h"
 
 namespace andyx::server {
@@ -25,9 +25,9 @@ Result<Offset> epoch_end_of(const Result<NodeFrame>& response) {
 
 }  // namespace
 
-Result<Offset> committed_end_of_epoch(CoreLoop& owner, PartitionId partition, MainEpoch epoch) {
-  Partition* const main = owner.find_partition(partition);
-  const ReplicatedLog* const log = main == nullptr ? nullptr : &main->replicated_log(false);
+Result<Offset> committed_end_of_epoch(ReplicatedLogs& logs, PartitionId partition,
+                                      MainEpoch epoch) {
+  const ReplicatedLog* const log = logs.find_log(partition, false);
   if (log == nullptr || !log->serving() || log->epoch() <= epoch)
     return fail(ErrorCode::kNotMain, "this node has not taken over as the partition's main");
   const LocalCopy& copy = log->copy();
@@ -64,7 +64,7 @@ void HandOvers::ask(const Log& log) {
   if (record == nullptr || record->main == 0 || record->main_epoch <= log.last_epoch)
     return received(log, Offset{0});
   if (record->main == loop_.node().config.node_id)
-    return received(log, committed_end_of_epoch(loop_, record->partition_id, log.last_epoch));
+    return received(log, committed_end_of_epoch(logs_, record->partition_id, log.last_epoch));
   const auto fill = [&](flatbuffers::FlatBufferBuilder& builder) {
     protocol::ReplicaReadBuilder request(builder);
     request.add_partition_id(record->partition_id);

@@ -20,11 +20,12 @@
 namespace andyx::server {
 
 class CoreLoop;
+class ReplicatedLogs;
 
 // Returns the offset at which the messages of `epoch` end in the committed log, or 0 if it has
 // none. Fails with kNotMain until this node is the main in a later epoch and has committed the log
 // that it was elected with. Call it on the partition's loop.
-Result<Offset> committed_end_of_epoch(CoreLoop& owner, PartitionId partition, MainEpoch epoch);
+Result<Offset> committed_end_of_epoch(ReplicatedLogs& logs, PartitionId partition, MainEpoch epoch);
 
 class HandOvers {
  public:
@@ -39,7 +40,7 @@ class HandOvers {
   // `committed` is false if the batch was discarded or its outcome is unknown.
   using Finished = std::move_only_function<void(bool committed)>;
 
-  explicit HandOvers(CoreLoop& loop) : loop_(loop) {}
+  HandOvers(CoreLoop& loop, ReplicatedLogs& logs) : loop_(loop), logs_(logs) {}
 
   // Calls `finished` for the batch that ends at `end`, within about ten seconds and never from
   // within this call.
@@ -67,6 +68,7 @@ class HandOvers {
   bool can_commit(const Log& log) const;
 
   CoreLoop& loop_;
+  ReplicatedLogs& logs_;
   // Each entry has one timer or request. The memory for writes bounds the batches.
   std::map<Log, Waiting> waiting_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>();

@@ -9,7 +9,6 @@
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/replication_control.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/replication/replicated_log.h"
 #include "server/broker/source/log_source.h"
 #include "server/core/backup/object_encoding.h"
@@ -51,12 +50,12 @@ void MainLog::begin(const ReplicationRecord& record) {
       node.config.node_id, record, log_.copy_,
       node.replication != nullptr ? node.replication->lease_start_ms(loop_.image().position) : 0,
       replication_now_ms(), options);
-  loop_.pulls().watch(log_.partition_);
+  log_.shared_.pulls.watch(log_.partition_);
 }
 
 void MainLog::image_moved(const ReplicationRecord& record) {
   core_->image_moved(record, replication_now_ms());
-  loop_.pulls().wake(log_.partition_);
+  log_.shared_.pulls.wake(log_.partition_);
 }
 
 void MainLog::resign() {
@@ -95,7 +94,7 @@ void MainLog::appended(const batch::Header& header, const SharedBytes& batch, pr
                        std::uint64_t token) {
   recent_.push_back({header, batch});
   core_->appended(header.end_offset(), level, token, replication_now_ms());
-  loop_.pulls().wake(log_.partition_);
+  log_.shared_.pulls.wake(log_.partition_);
 }
 
 void MainLog::duplicate(Offset end, protocol::Acks level, std::uint64_t token) {
@@ -131,7 +130,8 @@ void MainLog::refused(Offset from, bool first) {
 bool MainLog::act() {
   if (!core_) return false;
   const std::vector<MainAction> actions = core_->take_actions();
-  if (!actions.empty() && core_->holds_commit_notice()) loop_.pulls().tick_soon(log_.partition_);
+  if (!actions.empty() && core_->holds_commit_notice())
+    log_.shared_.pulls.tick_soon(log_.partition_);
   for (const MainAction& action : actions) act_on(action);
   return !actions.empty();
 }
@@ -172,7 +172,7 @@ void MainLog::fetch(const FetchEntry& entry, const std::shared_ptr<ReplicaLink>&
   core_->fetch(entry, now_ms + max_wait_ms, now_ms);
   log_.act();
   if (current) *puller = std::move(*current);
-  if (lively()) loop_.pulls().wake(log_.partition_);
+  if (lively()) log_.shared_.pulls.wake(log_.partition_);
 }
 
 std::uint64_t MainLog::throttled_rate(NodeId replica) const {
@@ -242,12 +242,12 @@ void MainLog::read_for(const AnswerFetch& action, Puller& known) {
   auto give_up = [this, keep = log_.owner_.keep(), action, puller] {
     answer_read(action, puller, std::vector<SharedBytes>{});
   };
-  loop_.pulls().read_later(puller.link,
-                           {.awaited = core_->waits_for(puller.node) ? Awaited::kYes : Awaited::kNo,
-                            .until_ms = puller.until_ms,
-                            .max_bytes = puller.max_bytes,
-                            .begin = std::move(begin),
-                            .give_up = std::move(give_up)});
+  log_.shared_.pulls.read_later(
+      puller.link, {.awaited = core_->waits_for(puller.node) ? Awaited::kYes : Awaited::kNo,
+                    .until_ms = puller.until_ms,
+                    .max_bytes = puller.max_bytes,
+                    .begin = std::move(begin),
+                    .give_up = std::move(give_up)});
 }
 
 // A replica that catches up shares the consumers' read-ahead, with two exceptions. Commits must not
@@ -255,19 +255,16 @@ void MainLog::read_for(const AnswerFetch& action, Puller& known) {
 // sent with them.
 void MainLog::read_backlog(const AnswerFetch& action, std::size_t max_bytes, BatchesDone done) {
   const Offset from = action.answer.from;
-  Partition* const partition = log_.internal_ ? nullptr : loop_.find_partition(log_.partition_);
-  if (partition == nullptr || !core_ || core_->waits_for(action.replica) ||
-      action.answer.marks != CompactionMarks{} || loop_.node().governor->limits_read_ahead() ||
-      !partition->reader().is_only_on_disk(from, LogView::kCommitted))
+  if (!core_ || core_->waits_for(action.replica) || action.answer.marks != CompactionMarks{} ||
+      loop_.node().governor->limits_read_ahead())
     return read_directly(from, max_bytes, std::move(done));
-  partition->reader().read_ahead().read(
-      from, max_bytes, LogView::kCommitted, {},
-      [this, from, max_bytes, done = std::move(done)](Result<LogRun> run) mutable {
-        if (run && !run->batches.empty() &&
-            batch::read_header(run->batches.front().span())->base_offset == from)
-          return done(std::move(run->batches));
-        read_directly(from, max_bytes, std::move(done));
-      });
+  BatchesDone checked = [this, from, max_bytes,
+                         done = std::move(done)](Result<std::vector<SharedBytes>> read) mutable {
+    if (read && !read->empty() && batch::read_header(read->front().span())->base_offset == from)
+      return done(std::move(read));
+    read_directly(from, max_bytes, std::move(done));
+  };
+  log_.owner_.read_ahead(from, max_bytes, std::move(checked));
 }
 
 // `done` keeps this log alive.
@@ -277,7 +274,7 @@ void MainLog::read_directly(Offset from, std::size_t max_bytes, BatchesDone done
     loop_.net_loop().post(
         [this, from, max_bytes, read = std::move(read), done = std::move(done)]() mutable {
           if (read || read.error().code != ErrorCode::kOverloaded) return done(std::move(read));
-          loop_.disks().retry_read([this, from, max_bytes, again = std::move(done)]() mutable {
+          log_.shared_.disks.retry_read([this, from, max_bytes, again = std::move(done)]() mutable {
             read_directly(from, max_bytes, std::move(again));
           });
         });
@@ -291,11 +288,11 @@ void MainLog::answer_read(const AnswerFetch& action, const Puller& puller,
   if (!core_ || core_->resigned() || core_->epoch() != action.answer.main_epoch) return;
   // Damaged: another copy heals this one in a moment, and the replica asks again then.
   if (!read && read.error().go_on_at > action.answer.from) {
-    return loop_.healing().wait(log_.id(), action.answer.from,
-                                loop_.net_loop().now_ms() + kPullHealsWithinMs,
-                                [this, keep = log_.owner_.keep(), action, puller] {
-                                  answer_read(action, puller, std::vector<SharedBytes>{});
-                                });
+    return log_.shared_.repairs.wait(log_.id(), action.answer.from,
+                                     loop_.net_loop().now_ms() + kPullHealsWithinMs,
+                                     [this, keep = log_.owner_.keep(), action, puller] {
+                                       answer_read(action, puller, std::vector<SharedBytes>{});
+                                     });
   }
   const bool gone = !read && read.error().code == ErrorCode::kOffsetOutOfRange;  // by retention
   if (!read && !gone) {
@@ -339,7 +336,7 @@ void MainLog::send_answer(const Puller& puller, const FetchAnswer& answer,
           ? frame_writer().write(
                 0, [&](flatbuffers::FlatBufferBuilder& builder) { return body(builder, {}); })
           : frame_writer().write_with_payload(0, std::move(batches), body);
-  loop_.pulls().send_answer(puller.link, std::move(frame));
+  log_.shared_.pulls.send_answer(puller.link, std::move(frame));
 }
 
 // ---- Time ----

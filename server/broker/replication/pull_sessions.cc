@@ -3,9 +3,10 @@
 #include <algorithm>
 
 #include "frame_generated.h"
+#include "protocol/batch/batch_reader.h"
 #include "server/base/log.h"
 #include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/replication/replicated_log.h"
 #include "server/runtime/frame_writer.h"
 
 namespace andyx::server {
@@ -20,6 +21,19 @@ frame::OutFrame refusal_of(PartitionId partition, bool internal, const FetchEntr
         entry.incarnation, entry.request);
     return frame::Body{static_cast<std::uint8_t>(protocol::Body::ReplicaAnswer), made.Union()};
   });
+}
+
+std::vector<SharedBytes> batches_of(const NodeFrame& answer) {
+  std::vector<SharedBytes> batches;
+  const auto* body = answer.frame->body_as_ReplicaReadReply();
+  if (body == nullptr || body->batches() == nullptr) return batches;
+  const auto views = batch::split_batches({body->batches()->data(), body->batches()->size()});
+  if (!views) return batches;
+  for (const ByteSpan view : *views) {
+    const auto at = static_cast<std::size_t>(view.data() - answer.bytes.data());
+    batches.push_back(answer.bytes.slice(at, view.size()));
+  }
+  return batches;
 }
 
 // ---- Out ----
@@ -109,8 +123,8 @@ void PullSessions::take_paced_fetches() {
 // All of one kind: answered at once, or not; with as many bytes. False: the link does not take
 // them.
 bool PullSessions::tell_fetches(NodeId main, std::span<const Outgoing> fetches) {
-  if (links_ == nullptr) return true;
-  return links_->tell(main, [&](flatbuffers::FlatBufferBuilder& builder) {
+  if (loop_.links() == nullptr) return true;
+  return loop_.links()->tell(main, [&](flatbuffers::FlatBufferBuilder& builder) {
     std::vector<protocol::ReplicaFetchEntry> entries;
     std::vector<std::uint32_t> versions;
     entries.reserve(fetches.size());
@@ -132,7 +146,7 @@ bool PullSessions::tell_fetches(NodeId main, std::span<const Outgoing> fetches) 
 }
 
 bool PullSessions::has_room(PartitionId partition) const {
-  return loop_.writes(partition).waiting_bytes() <
+  return disks_.writes(partition).waiting_bytes() <
          limits::kStorageQueueBytes / 2 / loop_.node().config.cores;
 }
 
@@ -192,8 +206,7 @@ void PullSessions::watch(PartitionId partition) {
 }
 
 void PullSessions::tick(PartitionId partition) {
-  Partition* const found = loop_.find_copy(partition);
-  if (found != nullptr && found->tick_replication()) lively_.insert(partition);
+  if (logs_.tick_replication(partition)) lively_.insert(partition);
 }
 
 void PullSessions::tick_soon(PartitionId partition) {
@@ -232,8 +245,7 @@ void PullSessions::short_tick() {
       sweep_at_ = 0;
     }
     const PartitionId partition = watched_[sweep_at_];
-    const Partition* found = loop_.find_copy(partition);
-    if (found == nullptr || !found->replicated()) {
+    if (!logs_.is_replicated(partition)) {
       is_watched_.erase(partition);
       watched_[sweep_at_] = watched_.back();
       watched_.pop_back();
@@ -253,34 +265,27 @@ void PullSessions::on_push(NodeId from, NodeFrame frame) {
     return;
   }
   if (!body->internal()) fetch_sizes_.received(from, body->partition_id(), frame.bytes.size());
-  if (Partition* found = loop_.find_copy(body->partition_id()))
-    found->replicated_log(body->internal()).answered(*body, frame.bytes);
+  if (ReplicatedLog* found = logs_.find_log(body->partition_id(), body->internal()))
+    found->answered(*body, frame.bytes);
 }
 
 void PullSessions::on_up(NodeId node) {
   up_.insert(node);
   measure_round_trip(node);
-  ask_again(node);
+  logs_.main_unreachable(node);
 }
 
 // A fetch cannot be timed instead, because the main may park it.
 void PullSessions::measure_round_trip(NodeId node) {
-  if (links_ == nullptr) return;
+  if (loop_.links() == nullptr) return;
   const auto ping = [](flatbuffers::FlatBufferBuilder& builder) {
     return frame::Body{static_cast<std::uint8_t>(protocol::Body::Ping),
                        protocol::CreatePing(builder).Union()};
   };
-  links_->call(node, ping, kAnswerTimeoutMs,
-               [this, node, sent_ms = replication_now_ms()](const Result<NodeFrame>& pong) {
-                 if (pong) fetch_sizes_.set_round_trip(node, replication_now_ms() - sent_ms);
-               });
-}
-
-void PullSessions::ask_again(NodeId node) {
-  for (const auto& [id, partition] : loop_.partitions()) {
-    for (const bool internal : {false, true})
-      partition->replicated_log(internal).main_unreachable(node);
-  }
+  loop_.links()->call(node, ping, kAnswerTimeoutMs,
+                      [this, node, sent_ms = replication_now_ms()](const Result<NodeFrame>& pong) {
+                        if (pong) fetch_sizes_.set_round_trip(node, replication_now_ms() - sent_ms);
+                      });
 }
 
 // Polls that were parked there are lost with the link.
@@ -288,7 +293,7 @@ void PullSessions::on_down(NodeId node, const Error&) {
   up_.erase(node);
   fetches_.erase(node);
   paced_fetches_.erase(node);
-  ask_again(node);
+  logs_.main_unreachable(node);
 }
 
 }  // namespace andyx::server

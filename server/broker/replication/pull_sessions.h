@@ -5,7 +5,7 @@
 // something under way are looked at every 100 ms, the others every 10 s, so that thousands of idle
 // ones cost next to nothing.
 //
-// Thread: its loop. Owned by CoreLoop.
+// Thread: its loop. Owned by BrokerLoop.
 #pragma once
 
 #include <atomic>
@@ -30,7 +30,9 @@
 namespace andyx::server {
 
 class CoreLoop;
+class LoopDisks;
 class ReplicatedLog;
+class ReplicatedLogs;
 
 // The way back to a replica's loop. Shared by the partitions that it pulls, on any of the loops.
 class ReplicaLink {
@@ -52,19 +54,16 @@ class ReplicaLink {
 // The answer to a fetch of a partition that this node is not the main of.
 frame::OutFrame refusal_of(PartitionId partition, bool internal, const FetchEntry& entry);
 
+// Of an answer to ReplicaRead; none: there were none, or it is no such answer.
+std::vector<SharedBytes> batches_of(const NodeFrame& answer);
+
 // BOOTTIME: what the cores of replication count in.
 std::uint64_t replication_now_ms();
 
 class PullSessions final : public NodeLinks::Events {
  public:
-  explicit PullSessions(CoreLoop& loop) : loop_(loop) {}
-
-  // Null where the node has no cluster. Before anything is pulled.
-  void set_links(std::unique_ptr<NodeLinks> links) {
-    links_ = std::move(links);
-    up_.clear();
-  }
-  NodeLinks* links() { return links_.get(); }
+  PullSessions(CoreLoop& loop, LoopDisks& disks, ReplicatedLogs& logs)
+      : loop_(loop), disks_(disks), logs_(logs) {}
 
   // ---- As replica.
   // Not awaited: when the pace allows it.
@@ -128,7 +127,6 @@ class PullSessions final : public NodeLinks::Events {
 
   void flush_later();
   void flush();
-  void ask_again(NodeId node);
   void measure_round_trip(NodeId node);
   void flush_fetches();
   void take_paced_fetches();
@@ -139,8 +137,9 @@ class PullSessions final : public NodeLinks::Events {
   bool has_room(PartitionId partition) const;
 
   CoreLoop& loop_;
+  LoopDisks& disks_;
+  ReplicatedLogs& logs_;
   FetchSizes fetch_sizes_;
-  std::unique_ptr<NodeLinks> links_;
   std::unordered_map<NodeId, Fetches> fetches_;
   std::unordered_map<NodeId, std::deque<Outgoing>> paced_fetches_;
   std::unordered_set<NodeId> up_;  // links

@@ -7,7 +7,6 @@
 #include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/replication/replicated_log.h"
 #include "server/core/backup/object_encoding.h"
 
@@ -79,7 +78,7 @@ void ReplicaLog::follow(const ReplicationRecord& record) {
   awaited_ = in_sync || too_few ? Awaited::kYes : Awaited::kNo;
   version_ = record.version;
   core_->follow(record.main_epoch, record.main, replication_now_ms());
-  loop_.pulls().watch(log_.partition_);
+  log_.shared_.pulls.watch(log_.partition_);
 }
 
 void ReplicaLog::end() {
@@ -117,8 +116,8 @@ void ReplicaLog::send_fetch(SendFetch send) {
     }
   }
   send.entry.version = version_;
-  loop_.pulls().send_fetch(log_.partition_, log_.internal_, send,
-                           behind_ ? awaited_ : Awaited::kYes);
+  log_.shared_.pulls.send_fetch(log_.partition_, log_.internal_, send,
+                                behind_ ? awaited_ : Awaited::kYes);
 }
 
 void ReplicaLog::act_on(const ReplicaAction& action) {
@@ -160,7 +159,7 @@ void ReplicaLog::answered(const protocol::ReplicaAnswer& body, const SharedBytes
   log_.act();
   arrived_.clear();
   if (body.kind() == static_cast<std::uint8_t>(FetchAnswer::Kind::kRefused)) retry_soon();
-  if (lively()) loop_.pulls().wake(log_.partition_);
+  if (lively()) log_.shared_.pulls.wake(log_.partition_);
 }
 
 // The log may start only where a remote range ends, so a follower that has yet to commit that far
@@ -242,27 +241,19 @@ void ReplicaLog::main_unreachable() {
 // The core asks again in a moment, when it is looked at.
 void ReplicaLog::retry_soon() {
   lively_until_ms_ = replication_now_ms() + kRetryWithinMs;
-  loop_.pulls().wake(log_.partition_);
+  log_.shared_.pulls.wake(log_.partition_);
 }
 
 // ---- Cutting ----
 
 void ReplicaLog::cut(const CutLog& cut) {
   cutting_ = true;
-  Partition* const copy = log_.internal_ ? nullptr : loop_.find_copy(log_.partition_);
-  // A snapshot of the old log must not be stored after the truncation has checked the rows.
-  if (copy != nullptr && (copy->producer_snapshot().writing() || copy->tier().writing()))
-    return cut_later(cut, 1);
-  ReplicatedLog::CutWork cut_work = log_.owner_.cut_work(cut, arrived_state_);
-  if (!log_.internal_) {
-    if (copy != nullptr) copy->compaction().cancel();
-    if (cut.restart_at)
-      cut_work.reset_puts.push_back(PartitionTier::row(log_.partition_, arrived_remote_));
-    if (cut.restart_at && log_.marks_version_ != 0)
-      cut_work.reset_puts.push_back(log_.marks_row(CompactionRow::kMarksWithLog, {}));
-  }
+  auto cut_work = log_.owner_.cut_work(cut, arrived_state_, arrived_remote_);
+  if (!cut_work) return cut_later(cut, 1);
+  if (!log_.internal_ && cut.restart_at && log_.marks_version_ != 0)
+    cut_work->reset_puts.push_back(log_.marks_row(CompactionRow::kMarksWithLog, {}));
   auto job = [this, keep = log_.owner_.keep(), cut, what = log_.owner_.describe(),
-              work = std::move(cut_work)]() mutable {
+              work = std::move(*cut_work)]() mutable {
     if (cut.restart_at)
       work.reset_puts.push_back({storage::Table::kCursor, log_.epochs_key(), std::nullopt});
     auto outcome = cut_log(*loop_.node().shard, log_.id(), cut, work, what);

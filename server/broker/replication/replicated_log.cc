@@ -6,7 +6,6 @@
 #include "protocol/base/try.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/log_ids.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/source/log_source.h"
 #include "server/core/partition/state_keys.h"
 
@@ -34,14 +33,14 @@ bool has_messages(const storage::StorageShard& shard, PartitionId partition) {
 
 }  // namespace
 
-ReplicatedLog::ReplicatedLog(CoreLoop& loop, Owner& owner, PartitionId partition, bool internal,
-                             MainOptions options)
-    : loop_(loop),
+ReplicatedLog::ReplicatedLog(LoopReplication& shared, Owner& owner, PartitionId partition,
+                             bool internal, MainOptions options)
+    : shared_(shared),
       owner_(owner),
       partition_(partition),
       internal_(internal),
-      main_(*this, loop, options),
-      replica_(*this, loop) {}
+      main_(*this, loop_, options),
+      replica_(*this, loop_) {}
 
 storage::LogId ReplicatedLog::id() const {
   return internal_ ? internal_log(partition_) : data_log(partition_);
@@ -176,7 +175,7 @@ void ReplicatedLog::lead(const ReplicationRecord& record) {
   epoch_ = record.main_epoch;
   copy_.marks.limit_to(copy_.end);  // they are higher only after a loss of data
   if (stored_marks_ != copy_.marks)
-    loop_.writes(partition_)
+    shared_.disks.writes(partition_)
         .add({}, {marks_row(CompactionRow::kMarksWithLog)}, [](ErrorCode) {}, Awaited::kNo);
   if (record.replicas.size() > 1) {
     main_.begin(record);
@@ -239,8 +238,8 @@ bool ReplicatedLog::heard_controller() const {
   if (main()) return main_.heard_controller();
   if (!failed_) return true;  // A main without followers has no core, and cannot be replaced.
   // A storage failure ends the core of every main, even if a follower can take over.
-  const Partition* const local = loop_.find_copy(partition_);
-  return local != nullptr && local->replication().replicas.size() == 1;
+  return shared_.logs.find_log(partition_, internal_) != nullptr &&
+         !shared_.logs.is_replicated(partition_);
 }
 
 // ---- Appends ----
@@ -350,7 +349,7 @@ void ReplicatedLog::fetch(const FetchEntry& entry, const std::shared_ptr<Replica
                           std::size_t max_bytes, std::uint64_t max_wait_ms) {
   if (main()) return main_.fetch(entry, link, max_bytes, max_wait_ms);
   if (!entry.progress_only)
-    loop_.pulls().send_answer(link, refusal_of(partition_, internal_, entry));
+    shared_.pulls.send_answer(link, refusal_of(partition_, internal_, entry));
 }
 
 void ReplicatedLog::answered(const protocol::ReplicaAnswer& body, const SharedBytes& frame) {

@@ -17,6 +17,7 @@
 
 #include "protocol/batch/batch_reader.h"
 #include "protocol/net/loop.h"
+#include "server/broker/replication/loop_replication.h"
 #include "server/broker/replication/main_log.h"
 #include "server/broker/replication/replica_log.h"
 #include "server/core/backup/chunk_index.h"
@@ -28,8 +29,6 @@ struct ReplicaAnswer;
 }
 
 namespace andyx::server {
-
-class CoreLoop;
 
 class ReplicatedLog {
  public:
@@ -60,6 +59,11 @@ class ReplicatedLog {
     virtual std::vector<std::uint8_t> state_below(Offset start) = 0;
     // Returns the messages below the start of the log that are in the object store.
     virtual RemoteRange remote_range() const { return {}; }
+    // Reads through the read-ahead of the consumers. The result is empty if that cannot be used.
+    virtual void read_ahead(Offset /*from*/, std::size_t /*max_bytes*/,
+                            Done<std::vector<SharedBytes>> done) {
+      done({});
+    }
 
     // Of a replica.
     // To storage, `puts` in the same write; written() says what came of it.
@@ -68,14 +72,16 @@ class ReplicatedLog {
     virtual void start_moved(Offset start) = 0;
     virtual void follow_remote_range(const RemoteRange& /*of_main*/) {}  // precedes start_moved()
     virtual void pulls_failing(bool failing) = 0;
-    // `state`: what state_below() of the main said.
-    virtual CutWork cut_work(const CutLog& cut, ByteSpan state) = 0;
+    // `state` and `remote` are the main's state_below() and remote_range(). Returns nothing if the
+    // cut has to wait.
+    virtual std::optional<CutWork> cut_work(const CutLog& cut, ByteSpan state,
+                                            const RemoteRange& remote) = 0;
 
    protected:
     ~Owner() = default;
   };
 
-  ReplicatedLog(CoreLoop& loop, Owner& owner, PartitionId partition, bool internal,
+  ReplicatedLog(LoopReplication& shared, Owner& owner, PartitionId partition, bool internal,
                 MainOptions options);
 
   // What storage holds of it, with its table of main epochs (searched in the log where no row says
@@ -164,7 +170,8 @@ class ReplicatedLog {
   void stood_down();
   void settle();
 
-  CoreLoop& loop_;
+  LoopReplication& shared_;
+  CoreLoop& loop_ = shared_.loop;
   Owner& owner_;
   PartitionId partition_;
   bool internal_;

@@ -5,13 +5,13 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/replication/loop_replication.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
 
 Status SoleCopy::recover() {
-  const auto row = loop_.node().shard->get(storage::Table::kCursor, sole_copy_key(id_));
+  const auto row = shared_.loop.node().shard->get(storage::Table::kCursor, sole_copy_key(id_));
   if (!row) return std::unexpected(row.error());
   noted_ = row->has_value();
   return {};
@@ -25,7 +25,7 @@ void SoleCopy::update(bool alone, std::shared_ptr<void> keep) {
   std::vector<storage::StatePut> puts;
   puts.push_back({storage::Table::kCursor, sole_copy_key(id_),
                   alone ? std::optional<std::string>("1") : std::nullopt});
-  loop_.cursor_writes(id_).add(
+  shared_.disks.cursor_writes(id_).add(
       {}, std::move(puts),
       [this, alone, keep = std::move(keep)](ErrorCode error) {
         writing_ = false;

@@ -14,11 +14,11 @@
 
 namespace andyx::server {
 
-class CoreLoop;
+struct LoopReplication;
 
 class SoleCopy {
  public:
-  SoleCopy(CoreLoop& loop, PartitionId id) : loop_(loop), id_(id) {}
+  SoleCopy(LoopReplication& shared, PartitionId id) : shared_(shared), id_(id) {}
 
   Status recover();  // blocks
   bool noted() const { return noted_; }
@@ -26,7 +26,7 @@ class SoleCopy {
   void update(bool alone, std::shared_ptr<void> keep);
 
  private:
-  CoreLoop& loop_;
+  LoopReplication& shared_;
   PartitionId id_;
   bool noted_ = false;
   bool writing_ = false;

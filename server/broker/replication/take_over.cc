@@ -9,7 +9,6 @@
 #include "server/base/log.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/healing.h"
 #include "server/broker/replication/replicated_log.h"
 
 namespace andyx::server {
@@ -34,11 +33,11 @@ TakeOver::TakeOver(CoreLoop& loop, ReplicatedLog& log, PartitionId partition, Ma
       go_on_(std::move(go_on)) {}
 
 // Until all have heard, the copy goes on following the main that it knows: then little is missing.
-void TakeOver::begin() {
+void TakeOver::begin(FormerMains& former_mains) {
   assert(!others_.empty());
   awaited_ = others_.size();
   for (const NodeId node : others_) {
-    loop_.former_mains().when_deposed(node, loop_.image().position, [self = weak_from_this()] {
+    former_mains.when_deposed(node, loop_.image().position, [self = weak_from_this()] {
       const auto here = self.lock();
       if (here && --here->awaited_ == 0) here->go_on_();
     });

@@ -21,6 +21,7 @@
 namespace andyx::server {
 
 class CoreLoop;
+class FormerMains;
 class ReplicatedLog;
 
 class TakeOver : public std::enable_shared_from_this<TakeOver> {
@@ -29,7 +30,7 @@ class TakeOver : public std::enable_shared_from_this<TakeOver> {
   // something else now.
   TakeOver(CoreLoop& loop, ReplicatedLog& log, PartitionId partition, MainEpoch epoch,
            std::vector<NodeId> others, std::function<void()> go_on);
-  void begin();
+  void begin(FormerMains& former_mains);
 
   MainEpoch epoch() const { return epoch_; }
   // To be asked while the log is settled, and again when something of it was written. Goes on where

@@ -1,6 +1,6 @@
 // The work with schemas that one loop has in progress.
 //
-// Thread: its loop. CoreLoop creates it when it is first needed.
+// Thread: its loop. BrokerLoop creates it when it is first needed.
 #pragma once
 
 #include <set>

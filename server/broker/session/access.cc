@@ -27,14 +27,15 @@ std::string name_of(const Place& place) {
     case Place::Kind::kLevel:
       return place.path;
     case Place::Kind::kGroup:
-      return "group " + quoted(place.group) + " in " + place.path;
+      return "group " + quoted(std::string_view(place.group)) + " in " + place.path;
     case Place::Kind::kTransaction:
-      return "transactional id " + quoted(place.group) + " in " + place.path;
+      return "transactional id " + quoted(std::string_view(place.group)) + " in " + place.path;
     case Place::Kind::kNamespace:
       return "the ACLs of " + place.path;
     case Place::Kind::kSubject:
-      return (place.group.empty() ? "the schemas" : "subject " + quoted(place.group)) + " in " +
-             place.path;
+      return (place.group.empty() ? "the schemas"
+                                  : "subject " + quoted(std::string_view(place.group))) +
+             " in " + place.path;
     default:
       return "the cluster";
   }
@@ -435,7 +436,7 @@ Status Access::check_acl_change(Session& session, const Acl& acl) const {
   return enforced(session,
                   rules_at(session.image(), Place::of_namespace(acl.name_space)).authorization,
                   fail(ErrorCode::kUnauthorized,
-                       "an ACL on " + quoted(acl.name) +
+                       "an ACL on " + quoted(std::string_view(acl.name)) +
                            " can be changed only by a user who is allowed that "
                            "operation on it and is not subject to a deny",
                        "Ask an administrator of " + acl.name_space + " to make this change."));

@@ -190,7 +190,7 @@ void authenticate(Session& session, std::string_view mechanism, std::string_view
   const std::uint64_t now_ms = here.net_loop().now_ms();
   const std::string from = peer_host(session) + ' ' + exchange.counted_as();
   if (!answer) {
-    if (exchange.guessed()) here.failed_attempts().failed(from, now_ms);
+    if (exchange.guessed()) session.failed_attempts().failed(from, now_ms);
     log::info("authentication failed", {{"peer", session.peer()},
                                         {"user", exchange.asked_for()},
                                         {"message", answer.error().message}});
@@ -198,11 +198,11 @@ void authenticate(Session& session, std::string_view mechanism, std::string_view
     return done(std::move(answer));
   }
   if (answer->done) {
-    here.failed_attempts().succeeded(from);
+    session.failed_attempts().succeeded(from);
     answer->who = exchange.asked_for();
     return done(std::move(answer));
   }
-  const std::uint64_t at_ms = here.failed_attempts().answer_at_ms(from, now_ms);
+  const std::uint64_t at_ms = session.failed_attempts().answer_at_ms(from, now_ms);
   if (at_ms == now_ms) return done(std::move(answer));
   // Nobody guesses many secrets in a second.
   const auto owed = std::make_shared<decltype(done)>(std::move(done));

@@ -9,21 +9,25 @@
 #include "server/base/jwt_claims.h"
 #include "server/base/log.h"
 #include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
 #include "server/core/metadata/external_name.h"
 
 namespace andyx::server {
 
-Session::Session(CoreLoop& loop, std::uint64_t id, std::string peer,
+Session::Session(LoopSessions& shared, std::uint64_t id, std::string peer,
                  std::shared_ptr<SessionEvents> events)
-    : loop_(loop), id_(id), peer_(std::move(peer)), events_(std::move(events)) {
-  loop_.add_session(*this);
+    : shared_(shared),
+      loop_(shared.loop),
+      id_(id),
+      peer_(std::move(peer)),
+      events_(std::move(events)) {
+  loop_.add_session(id_, *this);
 }
 
-Session::~Session() { loop_.remove_session(*this); }
+Session::~Session() { loop_.remove_session(id_); }
 
 const Image& Session::image() const { return loop_.image(); }
-const Access& Session::access() const { return loop_.access(); }
+const Access& Session::access() const { return shared_.access; }
+FailedAttempts& Session::failed_attempts() const { return shared_.failed_attempts; }
 
 void Session::speaks_for(NodeId node, std::uint64_t incarnation) {
   node_id_ = node;
@@ -147,7 +151,7 @@ bool Session::is_node() const {
   const AccessConfig& access = loop_.node().config.access;
   const bool could_prove =
       !access.cluster_secret.empty() || !access.node_names.empty() || image().nodes.size() < 2;
-  return !access.required && !(loop_.access().checks() && could_prove);
+  return !access.required && !(shared_.access.checks() && could_prove);
 }
 
 Status Session::proved_cluster(std::string_view acting_for) {
@@ -222,13 +226,13 @@ void Session::access_changed() {
 
 // Whether it may have what it has open.
 Status Session::check_open() {
-  if (!loop_.access().checks()) return {};
+  if (!access().checks()) return {};
   std::set<std::pair<TopicId, Right>> open;
   for (const auto& [number, stream] : streams_) open.emplace(stream.topic, Right::kConsume);
   for (const Attachment& attachment : attachments_) open.emplace(attachment.topic, Right::kConsume);
   for (const Producer& producer : producers_) open.emplace(producer.topic, Right::kProduce);
   for (const auto& [topic, right] : open) {
-    auto may = loop_.access().check(*this, right, Place::of_topic(image(), topic));
+    auto may = access().check(*this, right, Place::of_topic(image(), topic));
     if (!may) return may;
   }
   return {};
@@ -273,14 +277,6 @@ const Session::Stream* Session::find_stream(std::uint32_t number) const {
   return found == streams_.end() ? nullptr : &found->second;
 }
 
-void Session::close(std::uint32_t number, const Stream& stream) const {
-  stream.owner->run_or_post([stream, key = StreamKey{id_, number}] {
-    if (auto* partition = stream.owner->find_partition(stream.partition))
-      if (auto* subscription = partition->subscriptions().find(stream.subscription))
-        subscription->close_stream(key);
-  });
-}
-
 std::optional<Session::Stream> Session::remove_stream(std::uint32_t number) {
   const auto found = streams_.extract(number);
   if (found.empty()) return std::nullopt;
@@ -288,26 +284,20 @@ std::optional<Session::Stream> Session::remove_stream(std::uint32_t number) {
 }
 
 void Session::close_stream(std::uint32_t number) {
-  if (const auto stream = remove_stream(number)) close(number, *stream);
+  if (const auto stream = remove_stream(number)) shared_.claims.close_stream(id_, number, *stream);
 }
 
 void Session::close_streams(SubscriptionId subscription) {
   std::erase_if(streams_, [&](const auto& entry) {
     if (entry.second.subscription != subscription) return false;
-    close(entry.first, entry.second);
+    shared_.claims.close_stream(id_, entry.first, entry.second);
     return true;
   });
 }
 
 void Session::wake_streams() {
   if (!events_->gate.someone_waits.exchange(false)) return;
-  for (const auto& [number, stream] : streams_) {
-    stream.owner->run_or_post([stream] {
-      if (auto* partition = stream.owner->find_partition(stream.partition))
-        if (auto* subscription = partition->subscriptions().find(stream.subscription))
-          subscription->resume();
-    });
-  }
+  for (const auto& [number, stream] : streams_) shared_.claims.resume_stream(stream);
 }
 
 // ---- Attachments ----
@@ -338,19 +328,12 @@ bool Session::has_claims() const {
 }
 
 void Session::release() {
-  for (const auto& [number, stream] : std::exchange(streams_, {})) close(number, stream);
-  for (const Attachment& attachment : std::exchange(attachments_, {})) {
-    attachment.coordinator->net_loop().post([attachment, id = id_] {
-      if (auto* coordinator = attachment.coordinator->find_coordinator(attachment.subscription))
-        coordinator->connection_lost(id);
-    });
-  }
-  for (const Producer& producer : std::exchange(producers_, {})) {
-    producer.home->run_or_post([producer, id = id_] {
-      producer.home->producer_places().release({producer.topic, producer.name}, id,
-                                               producer.producer_id);
-    });
-  }
+  for (const auto& [number, stream] : std::exchange(streams_, {}))
+    shared_.claims.close_stream(id_, number, stream);
+  for (const Attachment& attachment : std::exchange(attachments_, {}))
+    shared_.claims.detach(id_, attachment);
+  for (const Producer& producer : std::exchange(producers_, {}))
+    shared_.claims.close_producer(id_, producer);
 }
 
 void Session::end() {

@@ -28,6 +28,7 @@ class CoreLoop;
 struct Identity;
 struct Image;
 struct Topic;
+struct LoopSessions;
 
 // Who speaks on a connection. Goes with it to another loop.
 struct Speaker {
@@ -42,7 +43,7 @@ struct Speaker {
 
 class Session {
  public:
-  Session(CoreLoop& loop, std::uint64_t id, std::string peer,
+  Session(LoopSessions& shared, std::uint64_t id, std::string peer,
           std::shared_ptr<SessionEvents> events);
   ~Session();
   Session(const Session&) = delete;
@@ -51,6 +52,7 @@ class Session {
   CoreLoop& loop() const { return loop_; }
   const Image& image() const;  // the metadata as this loop knows them now
   const Access& access() const;
+  FailedAttempts& failed_attempts() const;
   std::uint64_t id() const { return id_; }
   const std::string& peer() const { return peer_; }  // "127.0.0.1:4711"
   const std::shared_ptr<SessionEvents>& events() const { return events_; }
@@ -154,9 +156,9 @@ class Session {
  private:
   Status check_open();
   Status speaks_as_told(std::string_view acting_for);
-  void close(std::uint32_t number, const Stream& stream) const;
   void close_streams(SubscriptionId subscription);
 
+  LoopSessions& shared_;
   CoreLoop& loop_;
   const std::uint64_t id_;
   const std::string peer_;
@@ -176,6 +178,27 @@ class Session {
   std::unordered_map<std::uint32_t, Stream> streams_;  // by the session's number
   std::vector<Attachment> attachments_;
   std::vector<Producer> producers_;
+};
+
+// Reaches what a session has open, on the loop that has it.
+class SessionClaims {
+ public:
+  virtual void close_stream(std::uint64_t session, std::uint32_t number,
+                            const Session::Stream& stream) = 0;
+  virtual void resume_stream(const Session::Stream& stream) = 0;
+  virtual void detach(std::uint64_t session, const Session::Attachment& attachment) = 0;
+  virtual void close_producer(std::uint64_t session, const Session::Producer& producer) = 0;
+
+ protected:
+  ~SessionClaims() = default;
+};
+
+// What the sessions of one loop share.
+struct LoopSessions {
+  CoreLoop& loop;
+  SessionClaims& claims;
+  Access access;
+  FailedAttempts failed_attempts{};
 };
 
 }  // namespace andyx::server

@@ -123,7 +123,7 @@ void Usage::changed() {
 bool Usage::counts() const {
   return !session_.is_node() &&
          (user_.allowance() || client_in_.allowance() || client_out_.allowance() ||
-          client_requests_.allowance() || session_.loop().access().tenants_have_quotas());
+          client_requests_.allowance() || session_.access().tenants_have_quotas());
 }
 
 void Usage::use(const Share& share, std::uint64_t Quotas::* what, std::uint64_t amount) {
@@ -187,7 +187,7 @@ void Usage::take_answer(TopicId topic, std::size_t bytes) {
   if (!counts()) return;
   use(user_, &Quotas::bytes_out, bytes);
   use(client_out_, &Quotas::bytes_out, bytes);
-  if (topic == 0 || !session_.loop().access().tenants_have_quotas()) return;
+  if (topic == 0 || !session_.access().tenants_have_quotas()) return;
   if (const auto found = session_.image().find_topic(topic))
     use(share_of(found->name.tenant), &Quotas::bytes_out, bytes);
 }

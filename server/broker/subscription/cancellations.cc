@@ -6,9 +6,8 @@
 
 #include "protocol/base/try.h"
 #include "protocol/base/try_done.h"
-#include "server/broker/assembly/routing.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/loop/across_loops.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/protection.h"
 
@@ -71,7 +70,7 @@ Status Cancellations::decide(Offset offset, std::span<const SharedBytes> batches
   if (batches.empty()) return missing();
   core_.raise_fence(partition_.due_index().removed_to());
   // A delayed message stays on the local disk until it is due.
-  if (offset < partition_.tier().local_start())
+  if (offset < partition_.location().local_start())
     return fail(ErrorCode::kAlreadyDue, "it is already due");
   const ByteSpan stored = batches.front().span();
   const batch::Header header = *batch::read_header(stored);

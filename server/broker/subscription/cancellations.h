@@ -14,11 +14,11 @@
 
 namespace andyx::server {
 
-class Partition;
+class SubscribedLog;
 
 class Cancellations {
  public:
-  explicit Cancellations(Partition& partition) : partition_(partition) {}
+  explicit Cancellations(SubscribedLog& partition) : partition_(partition) {}
 
   // Replays the internal log, before the subscriptions are restored.
   void restore(std::span<const CursorChange> changes);
@@ -38,7 +38,7 @@ class Cancellations {
   Status decide(Offset offset, std::span<const SharedBytes> batches);
   void commit(Offset offset, Status verdict, StatusDone done);
 
-  Partition& partition_;
+  SubscribedLog& partition_;
   CancelCore core_;
   std::uint32_t requests_ = 0;  // that wait for a read or a commit
 };

@@ -7,12 +7,16 @@
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
+#include "server/broker/subscription/coordinators.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/metadata/subscription_rules.h"
 
 namespace andyx::server {
-Coordinator::Coordinator(CoreLoop& loop, const Topic& topic, const SubscriptionRecord& subscription)
+Coordinator::Coordinator(CoreLoop& loop, Coordinators& owner, const Topic& topic,
+                         const SubscriptionRecord& subscription)
     : loop_(loop),
+      owner_(owner),
       topic_(topic.id),
       id_(subscription.id),
       record_(subscription),
@@ -83,8 +87,8 @@ void Coordinator::run(CoordinatorCore::Actions actions) {
   revokes_due_.insert(revokes_due_.end(), actions.revokes.begin(), actions.revokes.end());
   if (assigned_due_.empty() && revokes_due_.empty()) return;
   if (std::exchange(flush_scheduled_, true)) return;
-  loop_.net_loop().at_end_of_turn([&loop = loop_, id = id_] {
-    if (auto* self = loop.find_coordinator(id)) self->flush();
+  loop_.net_loop().at_end_of_turn([&owner = owner_, id = id_] {
+    if (auto* self = owner.find(id)) self->flush();
   });
 }
 
@@ -202,7 +206,7 @@ void Coordinator::look_for_partitions() {
 void Coordinator::looked(std::uint32_t count, bool ready) {
   growing_ = false;
   if (ready) run(core_.set_partitions(count));
-  if (wanted_partitions_ > core_.partitions()) loop_.grow_later(id_);
+  if (wanted_partitions_ > core_.partitions()) owner_.grow_later(id_);
 }
 
 }  // namespace andyx::server

@@ -3,7 +3,7 @@
 // have to take back.
 //
 // Thread: the loop of the coordinating partition, on the node that is its main, for as long as it
-// is that in one main epoch. Owned by CoreLoop.
+// is that in one main epoch. Owned by Coordinators.
 #pragma once
 
 #include <cstdint>
@@ -17,11 +17,13 @@
 
 namespace andyx::server {
 
+class Coordinators;
 class CoreLoop;
 
 class Coordinator {
  public:
-  Coordinator(CoreLoop& loop, const Topic& topic, const SubscriptionRecord& subscription);
+  Coordinator(CoreLoop& loop, Coordinators& owner, const Topic& topic,
+              const SubscriptionRecord& subscription);
 
   // Where a consumer is.
   struct Place {
@@ -74,6 +76,7 @@ class Coordinator {
   void looked(std::uint32_t count, bool ready);
 
   CoreLoop& loop_;
+  Coordinators& owner_;
   TopicId topic_;
   SubscriptionId id_;
   SubscriptionRecord record_;

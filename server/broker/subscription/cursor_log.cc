@@ -8,12 +8,11 @@
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_builder.h"
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/loop/mains.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/source/log_source.h"
 #include "server/broker/subscription/partition_outputs.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
@@ -69,12 +68,12 @@ Status restore_readable_cursors(storage::StorageShard& shard, storage::LogId log
 
 }  // namespace
 
-CursorLog::CursorLog(CoreLoop& loop, Partition& partition, PartitionId id)
+CursorLog::CursorLog(CoreLoop& loop, SubscribedLog& partition, PartitionId id)
     : loop_(loop),
       partition_(partition),
       id_(id),
       // It follows the messages' log: who joins there is to join here at once.
-      log_(loop, *this, id, true, MainOptions{.join_after_ms = 0}) {}
+      log_(partition.shared().replication, *this, id, true, MainOptions{.join_after_ms = 0}) {}
 
 Status CursorLog::recover(bool load) {
   auto& shard = *loop_.node().shard;
@@ -163,8 +162,8 @@ void CursorLog::load() {
 bool CursorLog::waits_for_healing(const Content& content) {
   const std::uint64_t now_ms = loop_.net_loop().now_ms();
   if (!content.heals_at || !partition_.replicated() || now_ms >= heal_until_ms_) return false;
-  loop_.healing().wait(internal_log(id_), *content.heals_at, heal_until_ms_,
-                       [this, keep = keep()] { partition_.settled(); });
+  partition_.repairs().wait(internal_log(id_), *content.heals_at, heal_until_ms_,
+                            [this, keep = keep()] { partition_.settled(); });
   return true;
 }
 
@@ -245,7 +244,7 @@ void CursorLog::store(const batch::Header& header, SharedBytes batch,
   std::vector<storage::LogAppend> appends;
   appends.push_back({internal_log(id_), std::move(batch)});
   partition_.write_begins();
-  loop_.cursor_writes(id_).add(
+  partition_.cursor_writes().add(
       std::move(appends), std::move(puts),
       [this, keep = keep(), from = header.base_offset, to = header.end_offset()](ErrorCode error) {
         written(from, to, error);
@@ -383,7 +382,8 @@ void CursorLog::gather(Round& round) {
 // A log holds up to two intervals, so a node's logs together hold about half a generation.
 std::size_t CursorLog::snapshot_interval_bytes() const {
   const Config& config = loop_.node().config;
-  const std::size_t logs = std::max<std::size_t>(loop_.partitions().size() * config.cores, 1);
+  const std::size_t logs =
+      std::max<std::size_t>(partition_.of_loop().replicas.replica_count() * config.cores, 1);
   const std::size_t share = config.generation_bytes / 4 / logs;
   return std::max(std::clamp(share, kMinCursorShareBytes, kMaxCursorShareBytes),
                   4 * snapshot_bytes_);
@@ -503,7 +503,7 @@ std::vector<CursorChange> CursorLog::states() const {
 void CursorLog::hand_over(Offset from, std::vector<storage::LogAppend> appends,
                           std::vector<storage::StatePut> puts) {
   if (appends.empty()) {  // nobody is subscribed: only the old snapshot goes
-    loop_.cursor_writes(id_).add(
+    partition_.cursor_writes().add(
         {}, std::move(puts),
         [this, keep = keep(), token = round_->token](ErrorCode error) { answer(token, error); });
     return;
@@ -512,7 +512,7 @@ void CursorLog::hand_over(Offset from, std::vector<storage::LogAppend> appends,
   for (const auto& append : appends)
     ends.push_back(batch::read_header(append.batch.span())->end_offset());
   partition_.write_begins();
-  loop_.cursor_writes(id_).add(
+  partition_.cursor_writes().add(
       std::move(appends), std::move(puts),
       [this, keep = keep(), from, ends = std::move(ends)](ErrorCode error) {
         Offset at = from;

@@ -7,7 +7,7 @@
 // While may_confirm() fails, so do the callers that wait for a confirmation. Their changes stay in
 // memory, and are written when enough replicas are back.
 //
-// Thread: the partition's loop. Owned by Partition.
+// Thread: the partition's loop. Owned by SubscribedLog.
 #pragma once
 
 #include <cstdint>
@@ -28,13 +28,13 @@
 namespace andyx::server {
 
 class CoreLoop;
-class Partition;
+class SubscribedLog;
 
 class CursorLog final : private ReplicatedLog::Owner {
  public:
   using Confirmed = std::move_only_function<void(Status)>;
 
-  CursorLog(CoreLoop& loop, Partition& partition, PartitionId id);
+  CursorLog(CoreLoop& loop, SubscribedLog& partition, PartitionId id);
 
   // What storage holds of the log; with `load`, also what it says. Blocks.
   Status recover(bool load);
@@ -172,10 +172,13 @@ class CursorLog final : private ReplicatedLog::Owner {
   void start_moved(Offset start) override { trim(start); }
   // Both logs are pulled over the same link: the messages' log says it.
   void pulls_failing(bool) override {}
-  ReplicatedLog::CutWork cut_work(const CutLog&, ByteSpan) override { return {}; }
+  std::optional<ReplicatedLog::CutWork> cut_work(const CutLog&, ByteSpan,
+                                                 const RemoteRange&) override {
+    return ReplicatedLog::CutWork{};
+  }
 
   CoreLoop& loop_;
-  Partition& partition_;
+  SubscribedLog& partition_;
   PartitionId id_;
   ReplicatedLog log_;
   std::optional<Content> content_;  // until the partition serves

@@ -9,11 +9,9 @@
 #include "protocol/base/expiry_header.h"
 #include "protocol/batch/batch_builder.h"
 #include "server/base/log.h"
-#include "server/broker/assembly/routing.h"
 #include "server/broker/calls/follow.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/internal_producer.h"
+#include "server/broker/subscription/subscribed_log.h"
 
 namespace andyx::server {
 namespace {
@@ -55,12 +53,12 @@ struct DeadLetters::Round {
   std::vector<SharedBytes> batches;    // as far as they are made
   std::vector<SharedBytes> last_read;  // of the partition; the next letter is often in it too
   std::weak_ptr<bool> alive;
-  std::shared_ptr<Partition> partition;
+  std::shared_ptr<PartitionLog> partition;
   std::optional<Error> failed;
   std::uint64_t expired = 0;  // letters that were deleted before they could be read
 };
 
-DeadLetters::DeadLetters(Partition& partition, const SubscriptionRecord& record,
+DeadLetters::DeadLetters(SubscribedLog& partition, const SubscriptionRecord& record,
                          SubscriptionCore& core, std::function<void()> progressed)
     : partition_(partition),
       id_(record.id),

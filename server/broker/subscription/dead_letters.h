@@ -21,13 +21,13 @@
 
 namespace andyx::server {
 
-class Partition;
+class SubscribedLog;
 struct SubscriptionRecord;
 struct Topic;
 
 class DeadLetters {
  public:
-  DeadLetters(Partition& partition, const SubscriptionRecord& record, SubscriptionCore& core,
+  DeadLetters(SubscribedLog& partition, const SubscriptionRecord& record, SubscriptionCore& core,
               std::function<void()> progressed);
 
   // Begins a round where there is something to do and none is under way; goes on with one that a
@@ -46,7 +46,7 @@ class DeadLetters {
   Result<SharedBytes> make_letter(const SubscriptionCore::DeadLetter& letter,
                                   std::uint64_t sequence, const SharedBytes& batch) const;
 
-  Partition& partition_;
+  SubscribedLog& partition_;
   SubscriptionId id_;
   std::string name_;  // of the subscription
   SubscriptionCore& core_;

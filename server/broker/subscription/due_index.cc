@@ -4,8 +4,7 @@
 #include <limits>
 
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/core/partition/due_row.h"
 
 namespace andyx::server {
@@ -25,7 +24,7 @@ DueKey before(DueKey key) {
 
 }  // namespace
 
-DueIndex::DueIndex(CoreLoop& loop, Partition& partition, Offset recovered_end)
+DueIndex::DueIndex(CoreLoop& loop, SubscribedLog& partition, Offset recovered_end)
     : loop_(loop), partition_(partition), summary_(recovered_end) {}
 
 Result<DueKey> DueIndex::read_removed_to(const storage::StorageShard& shard, PartitionId id) {
@@ -251,22 +250,21 @@ void DueIndex::remove_rows(const Chunk& chunk, DueKey target) {
   reading_ = true;
   ++removals_;
   partition_.write_begins();
-  loop_.cursor_writes(partition_.id())
-      .add(
-          {}, std::move(puts),
-          [this, keep = partition_.shared_from_this(), rows = chunk.rows, to,
-           life = life_](ErrorCode error) {
-            --removals_;
-            if (life == life_) reading_ = false;
-            if (error == ErrorCode::kOk && life == life_) {
-              if (!closed_) summary_.removed(rows);
-              raise_clean_to(to);
-              remove_passed();
-            }
-            if (closed_) partition_.settled();  // a role waits for it
-            partition_.write_ended();
-          },
-          Awaited::kNo);
+  partition_.cursor_writes().add(
+      {}, std::move(puts),
+      [this, keep = partition_.shared_from_this(), rows = chunk.rows, to,
+       life = life_](ErrorCode error) {
+        --removals_;
+        if (life == life_) reading_ = false;
+        if (error == ErrorCode::kOk && life == life_) {
+          if (!closed_) summary_.removed(rows);
+          raise_clean_to(to);
+          remove_passed();
+        }
+        if (closed_) partition_.settled();  // a role waits for it
+        partition_.write_ended();
+      },
+      Awaited::kNo);
 }
 
 // ---- On a replica ----
@@ -322,13 +320,12 @@ void DueIndex::remove_all_from(std::optional<DueKey> after) {
       for (const DueKey& row : chunk->rows)
         puts.push_back({storage::Table::kCursor, due_row_key(partition_.id(), row), std::nullopt});
       const DueKey last = chunk->rows.back();
-      loop_.cursor_writes(partition_.id())
-          .add(
-              {}, std::move(puts),
-              [this, keep = std::move(keep), last](ErrorCode error) {
-                if (error == ErrorCode::kOk) remove_all_from(last);
-              },
-              Awaited::kNo);
+      partition_.cursor_writes().add(
+          {}, std::move(puts),
+          [this, keep = std::move(keep), last](ErrorCode error) {
+            if (error == ErrorCode::kOk) remove_all_from(last);
+          },
+          Awaited::kNo);
     });
   });
 }

@@ -2,7 +2,7 @@
 // row in storage for each message whose deliver-at lay ahead when it was appended, written in one
 // group with its batch; in memory a bounded summary (DueSummary).
 //
-// Thread: the partition's loop; rows are read on the read pool. Owned by Partition.
+// Thread: the partition's loop; rows are read on the read pool. Owned by SubscribedLog.
 #pragma once
 
 #include <algorithm>
@@ -20,11 +20,11 @@
 namespace andyx::server {
 
 class CoreLoop;
-class Partition;
+class SubscribedLog;
 
 class DueIndex {
  public:
-  DueIndex(CoreLoop& loop, Partition& partition, Offset recovered_end);
+  DueIndex(CoreLoop& loop, SubscribedLog& partition, Offset recovered_end);
   // At start, of a partition with messages; blocks. The rows are counted later, in the background.
   Status recover();
   // Up to where rows were removed; any thread, blocks.
@@ -104,7 +104,7 @@ class DueIndex {
   void remove_all_from(std::optional<DueKey> after);
 
   CoreLoop& loop_;
-  Partition& partition_;
+  SubscribedLog& partition_;
   DueSummary summary_;
   std::optional<DueKey> counted_to_;  // while rows are being counted
   DueKey passed_;

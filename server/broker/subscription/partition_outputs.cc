@@ -4,10 +4,9 @@
 #include <utility>
 
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/waiting_memory.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/internal_producer.h"
+#include "server/broker/subscription/subscribed_log.h"
 
 namespace andyx::server {
 namespace {
@@ -16,7 +15,7 @@ constexpr std::uint64_t kRetryOutputsMs = 500;
 
 }  // namespace
 
-PartitionOutputs::PartitionOutputs(Partition& partition)
+PartitionOutputs::PartitionOutputs(SubscribedLog& partition)
     : partition_(partition),
       core_(partition.id(), net::wall_time_us()),
       memory_(charge_waiting(partition.loop().node().memory)) {}

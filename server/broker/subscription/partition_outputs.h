@@ -1,7 +1,8 @@
 // Writes the outputs of a partition's acknowledgements to their targets: the shell around Outbox.
 // An acknowledgement is confirmed when its outputs are committed there.
 //
-// Thread: the partition's loop. Owned by Partition, from the first output until it stops serving.
+// Thread: the partition's loop. Owned by SubscribedLog, from the first output until it stops
+// serving.
 #pragma once
 
 #include <memory>
@@ -17,7 +18,7 @@ namespace andyx::server {
 
 class PartitionOutputs {
  public:
-  explicit PartitionOutputs(Partition& partition);
+  explicit PartitionOutputs(SubscribedLog& partition);
 
   Outbox& core() { return core_; }
   // Replays the internal log, after the subscriptions are restored.
@@ -44,7 +45,7 @@ class PartitionOutputs {
   void trim_later();
   void sent(const OutputTarget& target, const Status& stored);
 
-  Partition& partition_;
+  SubscribedLog& partition_;
   Outbox core_;
   MemoryCharge memory_;
   std::vector<Waiter> waiters_;  // oldest first; await() bounds them

@@ -3,9 +3,8 @@
 #include <algorithm>
 
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/partition_outputs.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/core/subscription/cursor_gaps.h"
 
 namespace andyx::server {

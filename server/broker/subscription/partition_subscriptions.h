@@ -2,7 +2,7 @@
 // streams, and who waits for one until the partition serves. They come and go with their topic's
 // record.
 //
-// Thread: the partition's loop. Owned by Partition.
+// Thread: the partition's loop. Owned by SubscribedLog.
 #pragma once
 
 #include <functional>
@@ -21,11 +21,11 @@
 namespace andyx::server {
 
 class CursorGaps;
-class Partition;
+class SubscribedLog;
 
 class PartitionSubscriptions {
  public:
-  explicit PartitionSubscriptions(Partition& partition) : partition_(partition) {}
+  explicit PartitionSubscriptions(SubscribedLog& partition) : partition_(partition) {}
 
   Subscription* find(SubscriptionId id) const;
   bool empty() const { return subscriptions_.empty(); }
@@ -73,7 +73,7 @@ class PartitionSubscriptions {
   void compensate(Subscription& subscription, const CursorGaps& observed, std::size_t gaps) const;
   void pass_lost(Subscription& subscription) const;
 
-  Partition& partition_;
+  SubscribedLog& partition_;
   Cancellations cancellations_{partition_};
   Records synced_;                         // as of the last sync()
   std::optional<DelayedCounter> delayed_;  // while the partition is served

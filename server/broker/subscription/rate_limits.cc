@@ -6,32 +6,14 @@
 
 #include "server/base/log.h"
 #include "server/broker/calls/ask.h"
-#include "server/broker/calls/shared_call.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/mains.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/subscription/subscribed_log.h"
 
 namespace andyx::server {
-namespace {
 
 std::unexpected<Error> unknown_rate_partition() {
   return fail(ErrorCode::kUnknownPartition, "this node does not know the coordinating partition");
 }
-
-void serve_rate_request(CoreLoop& here, const RateRequest& request, Done<RateGrant> done) {
-  if (request.limit == 0) return done(fail(ErrorCode::kBadArgument, "the rate limit is missing"));
-  const PartitionRecord* record = here.image().find_partition(request.topic, request.coordinator);
-  if (record == nullptr) return done(unknown_rate_partition());
-  CoreLoop& owner = here.node().loop_of(record->partition_id);
-  owner.run_or_post([&owner, request, respond = std::move(done)]() mutable {
-    respond(owner.rate_limits().serve(request));
-  });
-}
-
-}  // namespace
-
-constexpr CallType<RateRequest, RateGrant> kRateCall = shared_call<CallId::kRate>(
-    {.timeout_ms = kRateCallTimeoutMs, .skips_offline = true, .yields = true}, serve_rate_request);
 
 TimeUs RateLimits::now_us() const { return static_cast<TimeUs>(loop_.net_loop().now_ms()) * 1'000; }
 
@@ -118,10 +100,7 @@ void RateLimits::give_turns_later(Limit& limit, const RateGrant& grant) {
 void RateLimits::give_turns(Limit& limit) {
   const std::weak_ptr same(limit.pending);
   while (const auto id = limit.line.next(now_us())) {
-    Partition* const partition = loop_.find_copy(*id);
-    Subscription* const subscription =
-        partition == nullptr ? nullptr
-                             : partition->subscriptions().find(limit.request.subscription);
+    Subscription* const subscription = replicas_.find_served(*id, limit.request.subscription);
     if (subscription != nullptr && !subscription->take_rate_turn()) break;
   }
   if (same.expired()) return;  // The limit has changed, and its request is in flight.

@@ -2,7 +2,7 @@
 // each subscription, at most one request or timer is pending, and only after a partition has begun
 // to wait. A node's granter is on the loop that would own the coordinating partition there.
 //
-// Thread: the loop's. Owned by CoreLoop.
+// Thread: the loop's. Owned by BrokerLoop.
 #pragma once
 
 #include <cstddef>
@@ -15,6 +15,7 @@
 
 namespace andyx::server {
 
+class SubscribedLogs;
 struct SubscriptionRecord;
 struct Topic;
 
@@ -29,10 +30,11 @@ struct RateRequest {
 };
 
 extern const CallType<RateRequest, RateGrant> kRateCall;
+std::unexpected<Error> unknown_rate_partition();
 
 class RateLimits {
  public:
-  explicit RateLimits(CoreLoop& loop) : loop_(loop) {}
+  RateLimits(CoreLoop& loop, SubscribedLogs& replicas) : loop_(loop), replicas_(replicas) {}
 
   // Returns the number of messages that a subscription with a rate limit may deliver now.
   std::uint64_t available(TopicId topic, const SubscriptionRecord& record);
@@ -68,6 +70,7 @@ class RateLimits {
                      bool coordinates);
 
   CoreLoop& loop_;
+  SubscribedLogs& replicas_;
   std::unordered_map<SubscriptionId, Limit> limits_;  // see every_second()
 };
 

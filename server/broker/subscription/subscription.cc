@@ -9,11 +9,10 @@
 #include "protocol/base/kafka_group_name.h"
 #include "protocol/batch/batch_slice.h"
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/partition_outputs.h"
 #include "server/broker/subscription/queued_answer.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/core/base/redrive_producer.h"
 #include "server/core/batch/views.h"
 #include "server/core/metadata/subscription_rules.h"
@@ -26,7 +25,8 @@ constexpr std::uint64_t kSayExpiredEveryMs = 3'600'000;
 
 }  // namespace
 
-Subscription::Subscription(Partition& partition, std::shared_ptr<const SubscriptionRecord> record)
+Subscription::Subscription(SubscribedLog& partition,
+                           std::shared_ptr<const SubscriptionRecord> record)
     : partition_(partition),
       record_(std::move(record)),
       core_(record_->id, record_->type, record_->mode, record_->key_ordered),
@@ -417,7 +417,7 @@ std::string_view Subscription::blocked() {
   if (const std::string_view reason = blocked_by_rate(); !reason.empty()) return reason;
   const TieredReads& tiered = partition_.reader().tiered();
   const bool waits_for_store =
-      !partition_.tier().remote().empty() &&
+      !partition_.location().remote().empty() &&
       (tiered.is_unreadable(core().next_fresh()) || tiered.is_unreadable(core().stats().floor));
   return waits_for_store ? kWaitsForObjectStore : core().blocked();
 }

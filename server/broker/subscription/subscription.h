@@ -3,7 +3,7 @@
 // asks for in time: ack timeouts, delayed messages, dead letters. The consumers of a Kafka share
 // group pull their messages instead; that part is in subscription_pull.cc.
 //
-// Thread: the partition's loop. Owned by Partition.
+// Thread: the partition's loop. Owned by SubscribedLog.
 #pragma once
 
 #include <array>
@@ -19,12 +19,12 @@
 
 #include "protocol/batch/batch_reader.h"
 #include "server/base/memory_budget.h"
+#include "server/broker/log/block_turn.h"
 #include "server/broker/log/read_ahead.h"
 #include "server/broker/session/session_events.h"
 #include "server/broker/subscription/acquisition.h"
 #include "server/broker/subscription/dead_letters.h"
 #include "server/broker/subscription/stream_opened.h"
-#include "server/broker/tiering/block_turn.h"
 #include "server/core/metadata/image.h"
 #include "server/core/subscription/expiry.h"
 #include "server/core/subscription/lag_search.h"
@@ -35,12 +35,12 @@
 
 namespace andyx::server {
 
-class Partition;
+class SubscribedLog;
 struct QueuedAnswer;
 
 class Subscription {
  public:
-  Subscription(Partition& partition, std::shared_ptr<const SubscriptionRecord> record);
+  Subscription(SubscribedLog& partition, std::shared_ptr<const SubscriptionRecord> record);
   ~Subscription();
 
   const SubscriptionRecord& record() const { return *record_; }
@@ -241,7 +241,7 @@ class Subscription {
                    Acquisition::Turn& turn);
   void count_pulled(const batch::Header& header, std::size_t bytes);
 
-  Partition& partition_;
+  SubscribedLog& partition_;
   std::shared_ptr<const SubscriptionRecord> record_;
   SubscriptionCore core_;
   DeadLetters dead_letters_;

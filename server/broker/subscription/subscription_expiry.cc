@@ -1,8 +1,7 @@
 // Deletes a temporary subscription that has had no consumer for its idle time. The main of the
 // coordinating partition measures that time in memory, so an outage does not count toward it.
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/broker/subscription/subscription.h"
 
 namespace andyx::server {
@@ -21,7 +20,7 @@ void Subscription::check_idleness(std::uint64_t not_before_ms) {
   CoreLoop& loop = partition_.loop();
   const std::uint64_t now_ms = loop.net_loop().now_ms();
   const std::uint32_t idle_ms = record_->delivery.delete_after_idle_ms;
-  if (const Coordinator* coordinator = loop.find_coordinator(record_->id))
+  if (const Coordinator* coordinator = partition_.of_loop().coordinators.find(record_->id))
     not_before_ms = std::max(not_before_ms, coordinator->last_used_ms() + idle_ms);
   // Consumers cannot attach while the partition lacks replicas or its controller.
   if (loop.draining() || !partition_.cursor_log().may_confirm() ||

@@ -2,9 +2,8 @@
 // its rejected messages immediately before it takes the others.
 #include <cassert>
 
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/schemas/loop_schemas.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/broker/subscription/subscription.h"
 #include "server/core/group/group_settings.h"
 #include "server/core/metadata/share_subscription.h"

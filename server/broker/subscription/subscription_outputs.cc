@@ -4,11 +4,10 @@
 #include <utility>
 
 #include "protocol/base/try_done.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/waiting_memory.h"
-#include "server/broker/replica/partition.h"
 #include "server/broker/subscription/partition_outputs.h"
 #include "server/broker/subscription/queued_answer.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/broker/subscription/subscription.h"
 #include "subscription_generated.h"
 

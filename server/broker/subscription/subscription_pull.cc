@@ -7,9 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/broker/subscription/subscription.h"
 #include "server/core/batch/views.h"
 

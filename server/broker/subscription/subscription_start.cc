@@ -5,7 +5,7 @@
 #include "frame_generated.h"
 #include "protocol/base/try_done.h"
 #include "server/broker/calls/ask_mains.h"
-#include "server/broker/loop/join_outcomes.h"
+#include "server/broker/loop/across_loops.h"
 
 namespace andyx::server {
 
@@ -74,89 +74,6 @@ void when_ready_on_mains(CoreLoop& home, TopicId topic, SubscriptionId subscript
                          std::uint32_t from, std::uint32_t to, StatusDone ready) {
   ask_mains(home, kReadyCall, {.topic = topic, .from = from, .to = to},
             ReadyRequest{topic, subscription}, std::move(ready));
-}
-
-namespace {
-
-void await_starts(CoreLoop& here, TopicId topic, SubscriptionId subscription,
-                  const std::vector<std::uint32_t>& partitions, StatusDone ready) {
-  const auto known = here.image().find_topic(topic);
-  if (!known)
-    return ready(fail(ErrorCode::kUnknownTopic, "no topic has the id " + std::to_string(topic)));
-  auto count = std::make_shared<std::atomic<std::size_t>>(0);
-  auto all = join_outcomes(here, [count, wanted = partitions.size(),
-                                  ready = std::move(ready)](const Status& outcome) mutable {
-    if (!outcome) return ready(outcome);
-    if (count->load() == wanted) return ready({});
-    ready(fail(ErrorCode::kNotMain, "this node is not the main of all the requested partitions"));
-  });
-  auto wanted = std::make_shared<const std::vector<std::uint32_t>>(partitions);
-  const auto visit = [wanted, subscription, count, all](Partition& partition, std::uint32_t index) {
-    if (std::ranges::find(*wanted, index) == wanted->end()) return;
-    if (subscription == 0) {
-      // One that failed (a full disk) begins there when it is asked for again.
-      for (const auto& [id, one] : partition.subscriptions()) one->when_ready([all](Status) {});
-      ++*count;
-      return;
-    }
-    partition.subscriptions().when_ready(subscription, [count, all](Status status) {
-      all->note(status);
-      if (status) ++*count;
-    });
-  };
-  for_each_partition(here, known, visit, [all] {});
-}
-
-}  // namespace
-
-void ready_here(CoreLoop& here, const ReadyRequest& request, StatusDone done) {
-  after_image(here, request.version,
-              [&here, request, done = std::move(done)](const Status& known) mutable {
-                ANDYX_TRY_DONE(done, known);
-                await_starts(here, request.topic, request.subscription, request.partitions,
-                             std::move(done));
-              });
-}
-
-// ---- Taking a partition back ----
-
-namespace {
-
-void revoke_partition(CoreLoop& here, TopicId topic, std::uint32_t partition,
-                      SubscriptionId subscription, std::uint64_t epoch, StatusDone drained) {
-  const PartitionRecord* record = here.image().find_partition(topic, partition);
-  if (record == nullptr)
-    return drained(fail(ErrorCode::kUnknownPartition, "the partition was deleted"));
-  // What stands when the partition lets go of the work without having said anything.
-  auto outcome = std::make_shared<Status>(
-      fail(ErrorCode::kNotMain, "the partition was closed on this node during the request"));
-  auto said = std::make_shared<OnLastRelease>(
-      here, [outcome, drained = std::move(drained)]() mutable { drained(std::move(*outcome)); });
-  CoreLoop& owner = here.node().loop_of(record->partition_id);
-  owner.net_loop().post([&owner, topic, partition, subscription, epoch, outcome, said] {
-    const PartitionRecord* now = owner.image().find_partition(topic, partition);
-    if (now == nullptr) return;
-    *outcome = check_main(*now, owner.node().config.node_id, "the consumer of the partition");
-    if (!*outcome) return;
-    auto* open = owner.find_partition(now->partition_id);
-    if (open == nullptr) {
-      *outcome = fail(ErrorCode::kNotMain, "the partition is still being opened on this node");
-    } else if (auto* found = open->subscriptions().find(subscription)) {
-      *outcome =
-          fail(ErrorCode::kNotMain, "the partition was closed on this node during the request");
-      found->revoke(epoch, [outcome, said] { *outcome = Status{}; });
-    }
-  });
-}
-
-}  // namespace
-
-void revoke_here(CoreLoop& here, const RevokeRequest& request, StatusDone drained) {
-  const auto all = join_outcomes(here, std::move(drained));
-  for (std::size_t i = 0; i < request.partitions.size(); ++i) {
-    revoke_partition(here, request.topic, request.partitions[i], request.subscription,
-                     request.epochs[i], [all](const Status& one) { all->note(one); });
-  }
 }
 
 }  // namespace andyx::server

@@ -36,11 +36,5 @@ void when_started(CoreLoop& home, TopicName topic, std::shared_ptr<const Subscri
 // topic. On `home`.
 void when_ready_on_mains(CoreLoop& home, TopicId topic, SubscriptionId subscription,
                          std::uint32_t from, std::uint32_t to, StatusDone ready);
-// Serves kReadyCall. The error is kNotMain unless this node is the main of all these partitions.
-void ready_here(CoreLoop& here, const ReadyRequest& request, StatusDone done);
-
-// Serves kRevokeCall, and calls `drained` on `here` as Subscription::revoke says. The error is
-// kNotMain if another node is the main of a partition, or has become it meanwhile.
-void revoke_here(CoreLoop& here, const RevokeRequest& request, StatusDone drained);
 
 }  // namespace andyx::server

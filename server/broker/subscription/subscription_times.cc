@@ -5,8 +5,7 @@
 
 #include "protocol/batch/byte_order.h"
 #include "protocol/batch/expiry_mark.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/subscription/subscribed_log.h"
 #include "server/broker/subscription/subscription.h"
 #include "server/core/subscription/expiry.h"
 
@@ -180,7 +179,7 @@ bool Subscription::sweep_lane(bool redelivery) {
     if (!want) return true;
     // Tiered messages are not downloaded for this.
     if (!lane.next.is_ahead(want->from, net::wall_time_us()) &&
-        want->from >= partition_.tier().local_start() &&
+        want->from >= partition_.location().local_start() &&
         want->from < partition_.core().stable_offset()) {
       const SharedBytes stored = find_batch(*want);
       // Waiting for the dead letters lets one read supply many rounds of them.

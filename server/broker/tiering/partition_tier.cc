@@ -7,10 +7,8 @@
 #include <optional>
 #include <utility>
 #include "protocol/base/try.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/loop/log_ids.h"
-#include "server/broker/replica/partition.h"
-#include "server/broker/source/remote_storage.h"
 #include "server/core/backup/object_encoding.h"
 #include "server/core/metadata/backup_records.h"
 #include "server/core/partition/state_keys.h"
@@ -39,10 +37,6 @@ storage::StatePut PartitionTier::row(PartitionId id, const RemoteRange& range) {
   return put;
 }
 
-Offset PartitionTier::local_start() const {
-  return std::max(partition_.core().start_offset(), remote_.end());
-}
-
 bool PartitionTier::is_uploaded() const {
   return partition_.topic().effective.backup || may_have_remote_messages(partition_.topic()) ||
          !remote_.empty();
@@ -50,41 +44,12 @@ bool PartitionTier::is_uploaded() const {
 
 std::uint64_t PartitionTier::pending_bytes() const {
   const Offset end = partition_.core().committed_offset();
-  const Offset from =
-      std::max(local_start(), backed_up_ && backed_up_->has_messages ? backed_up_->end : 0);
+  const Offset from = std::max(partition_.location().local_start(),
+                               backed_up_ && backed_up_->has_messages ? backed_up_->end : 0);
   if (from >= end || !is_uploaded()) return 0;
   return static_cast<std::uint64_t>(static_cast<double>(partition_.stored_bytes()) *
                                     static_cast<double>(end - from) /
-                                    static_cast<double>(end - local_start()));
-}
-
-// ---- Reading ----
-
-LogSource PartitionTier::source() const {
-  const Node& node = partition_.loop().node();
-  return {*node.shard, data_log(partition_.id()),
-          RemoteLog(node.remote ? &node.remote->cache : nullptr, remote_)};
-}
-
-ReadPool* PartitionTier::pool_for(Offset offset) const {
-  const Node& node = partition_.loop().node();
-  return offset < remote_.end() && node.remote ? &node.remote->readers : nullptr;
-}
-
-void PartitionTier::run_query(bool is_background, std::function<void(const LogSource&)> search,
-                              net::Task done) const {
-  CoreLoop& loop = partition_.loop();
-  net::Task finish = [this, keep = partition_.shared_from_this(), end = remote_.end(),
-                      is_background, search, done = std::move(done)]() mutable {
-    if (remote_.end() <= end) return done();
-    run_query(is_background, std::move(search), std::move(done));
-  };
-  ReadPool::Job job = [&loop, log = source(), search = std::move(search),
-                       finish = std::move(finish)]() mutable {
-    search(log);
-    loop.net_loop().post(std::move(finish));
-  };
-  loop.off_loop(std::move(job), pool_for(0), is_background);
+                                    static_cast<double>(end - partition_.location().local_start()));
 }
 
 // ---- Backups ----
@@ -93,7 +58,7 @@ std::shared_ptr<LogPin> PartitionTier::pin() {
   // An upload can hang forever on a network file system, and must not fill the disk.
   constexpr std::uint64_t kMaxPinMs = 900'000;
   auto created = std::make_shared<LogPin>();
-  created->start = local_start();
+  created->start = partition_.location().local_start();
   created->stable = partition_.core().stable_offset();
   pin_ = created;
   pinned_until_ms_ = partition_.loop().net_loop().now_ms() + kMaxPinMs;
@@ -116,11 +81,11 @@ void PartitionTier::adopt(const LogBackup& backup, const ChunkSpan& evicted) {
   // A failover can bring back expired messages, whose chunks are going to be deleted.
   partition_.advance_start(backup.start);
   const Offset start = partition_.core().start_offset();
-  if (evicted.to <= local_start() || start < backup.start) return;
+  if (evicted.to <= partition_.location().local_start() || start < backup.start) return;
   set_remote({start, evicted});
   partition_.drop_cached_below(evicted.to);
   partition_.producer_snapshot().delete_below(evicted.to);
-  partition_.replicated_log(false).start_advanced(evicted.to);
+  partition_.messages().start_advanced(evicted.to);
 }
 
 // ---- The range and its row ----
@@ -128,7 +93,7 @@ void PartitionTier::adopt(const LogBackup& backup, const ChunkSpan& evicted) {
 void PartitionTier::follow(const RemoteRange& of_main) {
   // After a take-over, the main can have other chunks for the same offsets.
   const bool replaces = of_main.end() == remote_.end() && of_main.chunks != remote_.chunks;
-  if (of_main.end() > local_start() || replaces)
+  if (of_main.end() > partition_.location().local_start() || replaces)
     set_remote({std::max(of_main.start, partition_.core().start_offset()), of_main.chunks});
 }
 
@@ -177,7 +142,7 @@ void PartitionTier::catch_up_later() {
 
 void PartitionTier::catch_up() {
   if (is_closed_ || is_writing_ || partition_.core().failed()) return;
-  if (deferred_start_ != 0 && !partition_.replicated_log(false).cutting())
+  if (deferred_start_ != 0 && !partition_.messages().cutting())
     partition_.shorten_log(std::exchange(deferred_start_, 0));
   if (stored_ == remote_) return;
   is_writing_ = true;
@@ -188,9 +153,8 @@ void PartitionTier::catch_up() {
     catch_up_later();
     keep->write_ended();
   };
-  partition_.loop()
-      .cursor_writes(partition_.id())
-      .add({}, {row(partition_.id(), remote_)}, std::move(written), Awaited::kNo);
+  partition_.cursor_writes().add({}, {row(partition_.id(), remote_)}, std::move(written),
+                                 Awaited::kNo);
 }
 
 }  // namespace andyx::server

@@ -1,9 +1,6 @@
 // A replica's relation to the object store: which messages are only there, and which ones must stay
 // on the disk for a backup. See docs/internals/backups.md.
 //
-// The *local start* is the start of the replicated log. The partition's own start is below it if
-// there is a remote range, which always ends at the local start.
-//
 // Thread: the partition's loop. Owned by Partition.
 #pragma once
 
@@ -13,13 +10,11 @@
 #include <memory>
 #include <optional>
 #include <utility>
-#include "server/broker/source/log_source.h"
+#include "server/broker/log/partition_log.h"
 #include "server/core/backup/manifest.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
-
-class Partition;
 
 // While a backup holds this, storage keeps the batches from `start` on, and compaction uses no
 // record from `stable` on.
@@ -34,10 +29,10 @@ class PartitionTier {
   static Result<RemoteRange> recover(storage::StorageShard& shard, PartitionId id);
   static storage::StatePut row(PartitionId id, const RemoteRange& range);
 
-  explicit PartitionTier(Partition& partition) : partition_(partition) {}
+  // `remote` is the range that the LogLocation of the partition reads.
+  PartitionTier(PartitionLog& partition, RemoteRange& remote)
+      : partition_(partition), remote_(remote) {}
 
-  const RemoteRange& remote() const { return remote_; }
-  Offset local_start() const;
   // What the latest backup has, if this node was the main then.
   const std::optional<LogBackup>& backed_up() const { return backed_up_; }
   Offset uploaded_offset() const {
@@ -48,26 +43,10 @@ class PartitionTier {
   }
   // Estimates the size of the messages that are only in the store.
   std::uint64_t tiered_bytes() const {
-    return source().remote().estimate_bytes_from(remote_.start);
+    return partition_.location().source().remote().estimate_bytes_from(remote_.start);
   }
   bool is_uploaded() const;
   std::uint64_t pending_bytes() const;  // an estimate
-
-  // ---- Reading.
-  LogSource source() const;
-  // Returns the threads of the store if reading from `offset` needs them, and otherwise null.
-  ReadPool* pool_for(Offset offset) const;
-  // Runs `search` off the loop, and again if batches have left the disk meanwhile. Calls `done` on
-  // this loop.
-  template <typename T>
-  void query(bool is_background, std::function<Result<T>(const LogSource&)> search,
-             Done<T> done) const {
-    const auto result = std::make_shared<Result<T>>();
-    run_query(
-        is_background,
-        [result, search = std::move(search)](const LogSource& log) { *result = search(log); },
-        [result, done = std::move(done)]() mutable { done(std::move(*result)); });
-  }
 
   // ---- Backups.
   std::shared_ptr<LogPin> pin();
@@ -88,15 +67,14 @@ class PartitionTier {
   bool writing() const { return is_writing_ || (stored_ != remote_ && !is_closed_); }
 
  private:
-  void run_query(bool is_background, std::function<void(const LogSource&)> search,
-                 net::Task done) const;
   std::shared_ptr<LogPin> current_pin() const;
   void set_remote(const RemoteRange& range);
   void catch_up();
   void catch_up_later();
 
-  Partition& partition_;
-  RemoteRange remote_, stored_;
+  PartitionLog& partition_;
+  RemoteRange& remote_;
+  RemoteRange stored_;
   std::optional<LogBackup> backed_up_;
   std::weak_ptr<LogPin> pin_;
   std::uint64_t pinned_until_ms_ = 0;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include "server/base/log.h"
+#include "server/broker/disks/loop_disks.h"
 #include "server/broker/log/partition_rows.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/source/remote_storage.h"
@@ -63,7 +64,7 @@ void ReplicaRestores::finish(TopicId topic, std::uint32_t index, PartitionId id)
   loop_.off_loop([=, this] {
     (void)empty_replica(*loop_.node().shard, id);  // the next start removes what is left
     loop_.net_loop().post([=, this] {
-      loop_.disks().release(id);
+      disks_.release(id);
       reopen();
     });
   });

@@ -1,6 +1,6 @@
 // Keeps the replicas of a restored topic closed until they have their messages from the backup.
 //
-// Thread: its loop. Owned by CoreLoop.
+// Thread: its loop. Owned by BrokerLoop.
 #pragma once
 
 #include <cstdint>
@@ -12,10 +12,11 @@
 namespace andyx::server {
 
 class CoreLoop;
+class LoopDisks;
 
 class ReplicaRestores {
  public:
-  explicit ReplicaRestores(CoreLoop& loop) : loop_(loop) {}
+  ReplicaRestores(CoreLoop& loop, LoopDisks& disks) : loop_(loop), disks_(disks) {}
 
   // Returns true if the replica must not be opened now. The loop then tries again later.
   bool delays(const std::shared_ptr<const Topic>& topic, const PartitionRecord& record);
@@ -30,6 +31,7 @@ class ReplicaRestores {
   void finish(TopicId topic, std::uint32_t index, PartitionId id);
 
   CoreLoop& loop_;
+  LoopDisks& disks_;
   std::map<PartitionId, std::string> running_;  // with the latest error
   std::shared_ptr<bool> alive_ = std::make_shared<bool>();
 };

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/broker/assembly/broker_loop.h"
 #include "server/http/admin/schemas.h"
 #include "server/http/listener/credentials.h"
 #include "server/http/listener/lured.h"
@@ -47,7 +48,8 @@ HttpConnection::HttpConnection(HttpDoor& door, std::uint64_t id,
                                std::unique_ptr<net::Connection> connection)
     : door_(door),
       connection_(std::move(connection)),
-      session_(door.loop(), id, connection_->peer(), std::make_shared<HttpEvents>(door, id)) {
+      session_(broker_of(door.loop()).sessions(), id, connection_->peer(),
+               std::make_shared<HttpEvents>(door, id)) {
   connection_->set_handler(this);
   session_.usage().exempt_from_connection_quota();
 }

@@ -8,6 +8,7 @@
 #include "protocol/base/blocked_reason.h"
 #include "protocol/net/loop.h"
 #include "server/api/activity.h"
+#include "server/broker/group/group_index.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/http/page.h"

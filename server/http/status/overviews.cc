@@ -10,6 +10,7 @@
 #include "protocol/base/blocked_reason.h"
 #include "protocol/base/kafka_group_name.h"
 #include "server/api/lagging.h"
+#include "server/broker/group/group_positions.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/session/dead_letter_access.h"
 #include "server/http/admin_call.h"
@@ -224,12 +225,11 @@ void overview(AdminCall& call) {
                             Done<typename Outcome::value_type> done) {
     CoreLoop& loop = admitted.loop();
     // `done` keeps the call alive, and with it the request.
-    loop.node().group_positions.recent(loop,
-                                       [&loop, id = admitted.session().id(), request,
-                                        done = std::move(done)](const KnownGroups& groups) mutable {
-                                         if (Session* const still = loop.find_session(id))
-                                           done(show(*still, *request, *groups));
-                                       });
+    loop.node().group_positions->recent(
+        loop, [&loop, id = admitted.session().id(), request,
+               done = std::move(done)](const KnownGroups& groups) mutable {
+          if (Session* const still = loop.find_session(id)) done(show(*still, *request, *groups));
+        });
   };
   call.run(
       +operation,

@@ -7,6 +7,7 @@
 
 #include "server/api/admission.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/outcome.h"
 #include "server/kafka/names.h"

@@ -6,6 +6,7 @@
 
 #include "server/api/topics.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/core/metadata/setting_keys.h"
 #include "server/kafka/admin/broker_configs.h"
 #include "server/kafka/admin/group_configs.h"

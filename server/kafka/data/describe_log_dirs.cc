@@ -4,6 +4,7 @@
 #include "server/api/offsets.h"
 #include "server/broker/disks/disk_reports.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/data/handlers.h"
 #include "server/kafka/data/requested_topic.h"
 

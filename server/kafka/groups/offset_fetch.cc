@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "server/broker/loop/core_loop.h"
+#include "server/broker/session/session.h"
 #include "server/kafka/groups/group_exchange.h"
 #include "server/kafka/groups/handlers.h"
 #include "server/kafka/names.h"

@@ -10,7 +10,7 @@
 #include "protocol/frame/foreign_protocol.h"
 #include "protocol/frame/frame_prefix.h"
 #include "server/base/log.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/core/group/group_limits.h"
 #include "server/encoding/error_frame.h"
 #include "server/kafka/listener/kafka_door.h"
@@ -74,7 +74,8 @@ KafkaConnection::KafkaConnection(KafkaDoor& door, std::uint64_t id,
                   loop_.node().config.access.required ? limits::kMaxRequestBytesBeforeProof
                                                       : max_request_bytes(loop_.node()),
                   frame::Framing::kKafka),
-      session_(loop_, id, connection_.peer(), std::make_shared<KafkaSessionEvents>(door, id)),
+      session_(broker_of(loop_).sessions(), id, connection_.peer(),
+               std::make_shared<KafkaSessionEvents>(door, id)),
       memory_(session_, *this),
       link_(new ClientLink{.loop = loop_,
                            .listener = listener,

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/api/password_hasher.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/kafka/data/fetch_session_cache.h"
 
@@ -17,7 +18,7 @@ std::vector<KafkaDoor*> KafkaDoor::open(Node& node) {
     for (auto& loop : node.loops) {
       auto door = std::make_unique<KafkaDoor>(*loop, listener, hasher, fetch_sessions);
       doors.push_back(door.get());
-      loop->add_door(std::move(door));
+      broker_of(*loop).add_door(std::move(door));
     }
   }
   return doors;

@@ -10,6 +10,7 @@
 #include "server/api/password_check.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/session/authentication.h"
+#include "server/broker/session/session.h"
 
 namespace andyx::server::kafka {
 namespace {

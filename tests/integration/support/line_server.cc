@@ -21,7 +21,7 @@ int main(int argc, char** argv) {
     auto door = server::test::open_line_door(
         loop, {"127.0.0.1", static_cast<std::uint16_t>(std::stoi(port))});
     const bool opened = door != nullptr;
-    if (opened) loop.add_door(std::move(door));
+    if (opened) broker_of(loop).add_door(std::move(door));
     listening.set_value(opened);
   });
   if (!listening.get_future().get()) return 1;

@@ -11,6 +11,7 @@
 #include "server/api/consume.h"
 #include "server/api/listening_door.h"
 #include "server/api/read.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/session/session.h"
 
 namespace andyx::server::test {
@@ -75,7 +76,7 @@ class LineConnection final : public net::ConnectionHandler {
       : door_(door),
         connection_(std::move(connection)),
         events_(std::make_shared<LineEvents>(door, id)),
-        session_(door.loop(), id, connection_->peer(), events_) {
+        session_(broker_of(door.loop()).sessions(), id, connection_->peer(), events_) {
     connection_->set_handler(this);
   }
 

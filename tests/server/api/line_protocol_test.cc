@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "tests/sim/cluster/nodes/machine.h"
 #include "tests/sim/cluster/scripted/waiting.h"
 
@@ -39,7 +39,7 @@ net::Address start_line_server(const std::string& host) {
   run_and_wait(other.net_loop(), [&] {
     auto door = test::open_line_door(other, address);
     REQUIRE(door);
-    other.add_door(std::move(door));
+    broker_of(other).add_door(std::move(door));
   });
   return address;
 }

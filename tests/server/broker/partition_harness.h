@@ -14,7 +14,7 @@
 
 #include "data_generated.h"
 #include "protocol/batch/batch_builder.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/loop/node.h"
 #include "server/broker/replica/partition.h"
@@ -33,7 +33,7 @@ class PartitionHarness {
     node_.config.cores = 1;
     node_.shard = std::move(shard);
     node_.read_pool = std::make_unique<ReadPool>(2, 64);
-    node_.loops.push_back(std::make_unique<CoreLoop>(node_, 0, *net::Loop::create()));
+    node_.loops.push_back(std::make_unique<BrokerLoop>(node_, 0, *net::Loop::create()));
     thread_ = std::thread([this] { loop().run(); });
     topic_.id = 3;
     topic_.name = *TopicName::parse("harness");
@@ -48,7 +48,7 @@ class PartitionHarness {
     loop().release();
   }
 
-  CoreLoop& loop() { return *node_.loops.front(); }
+  BrokerLoop& loop() { return broker_of(*node_.loops.front()); }
   storage::StorageShard& shard() { return *node_.shard; }
   Topic& topic() { return topic_; }  // then open() or publish()
   void set_feature_level(FeatureLevel level) { feature_level_ = level; }

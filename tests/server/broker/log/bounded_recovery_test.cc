@@ -54,13 +54,13 @@ struct CrashingNode {
   }
   // Waits until nothing is being written, or is about to be.
   void settle() const {
-    CoreLoop& loop = harness->loop();
+    BrokerLoop& loop = broker_of(harness->loop());
     REQUIRE(andyx::test::wait_until([&] {
       std::promise<bool> idle;
       auto result = idle.get_future();
       harness->run([&] {
         loop.net_loop().at_end_of_turn([&, promise = std::move(idle)]() mutable {
-          promise.set_value(loop.writes(1).idle() && loop.cursor_writes(1).idle() &&
+          promise.set_value(loop.disks().writes(1).idle() && loop.disks().cursor_writes(1).idle() &&
                             harness->partition().cursor_log().idle());
         });
       });

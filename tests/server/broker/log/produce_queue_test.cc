@@ -50,7 +50,7 @@ TEST_CASE("a repeat of a stored batch is answered when the batch in front of it 
     });
   };
   std::optional<AppendAnswer> first, second, repeat;
-  REQUIRE(harness.until([&] { return harness.loop().cursor_writes(1).idle(); }));
+  REQUIRE(harness.until([&] { return harness.loop().disks().cursor_writes(1).idle(); }));
   disk.hold();
   produce(0, first);
   REQUIRE(harness.until([&] { return disk.held() == 1; }));

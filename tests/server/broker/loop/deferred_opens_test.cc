@@ -15,7 +15,7 @@ TEST_CASE("a loop serves other requests while it opens many new replicas, and ba
   cluster.add_partitions(std::vector(kNewReplicas, Copies{{1}}));
 
   const net::Promise<std::size_t> after_loops, after_image;
-  cluster.run(1, [&](CoreLoop& loop) {
+  cluster.run(1, [&](BrokerLoop& loop) {
     CHECK(loop.partitions().size() < kNewReplicas / 2);
     const auto last = find_main_here(loop, kPartition + kNewReplicas, loop.image().position);
     CHECK((!last && last.error().code == ErrorCode::kNotMain));
@@ -33,7 +33,7 @@ TEST_CASE("a barrier does not wait for the replicas of a later image") {
   ScriptedCluster cluster(1, Copies{{1}});
   cluster.add_partitions(std::vector(kNewReplicas, Copies{{1}}));
   const net::Promise<bool> is_last_deferred;
-  cluster.run(1, [&](CoreLoop& loop) {
+  cluster.run(1, [&](BrokerLoop& loop) {
     loop.deferred_opens().when_opened([&] {
       is_last_deferred.set(loop.deferred_opens().contains(kPartition + (2 * kNewReplicas)));
     });
@@ -53,12 +53,12 @@ TEST_CASE("a replica that is moved away while it is deferred is never opened") {
       kNewReplicas);
 
   const net::Promise<> opened;
-  cluster.run(1, [&](CoreLoop& loop) {
+  cluster.run(1, [&](BrokerLoop& loop) {
     CHECK(loop.deferred_opens().contains(kPartition + kNewReplicas));
     loop.deferred_opens().when_opened([&] { opened.set(); });
   });
   opened.get();
-  cluster.run(1, [&](CoreLoop& loop) {
+  cluster.run(1, [&](BrokerLoop& loop) {
     CHECK(loop.partitions().size() == kNewReplicas);
     CHECK(loop.find_copy(kPartition + kNewReplicas) == nullptr);
   });

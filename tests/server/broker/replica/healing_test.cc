@@ -47,13 +47,14 @@ struct Damaged {
         at = batch::read_header(read->back().span())->end_offset();
       }
       bool damaged = true;
-      cluster.run(node, [&](CoreLoop& loop) { damaged = loop.healing().damaged(kPartition); });
+      cluster.run(node, [&](BrokerLoop& loop) { damaged = loop.healing().damaged(kPartition); });
       return !damaged;
     });
   }
   LostMessages lost(NodeId node) {
     LostMessages found;
-    cluster.run(node, [&](CoreLoop& loop) { found = loop.find_copy(kPartition)->lost_messages(); });
+    cluster.run(node,
+                [&](BrokerLoop& loop) { found = loop.find_copy(kPartition)->lost_messages(); });
     return found;
   }
 };
@@ -109,7 +110,7 @@ TEST_CASE("messages count as lost only when every copy is there and none has the
   // The other copy was asked, and asks itself, again and again.
   for (int round = 0; round < 3; ++round) {
     REQUIRE(cluster.until(main, [&](Partition& p) {
-      const auto damaged_copies = p.loop().healing().damaged_copies(kPartition);
+      const auto damaged_copies = broker_of(p.loop()).healing().damaged_copies(kPartition);
       return damaged_copies == std::vector<NodeId>{1, 2};
     }));
   }

@@ -276,10 +276,10 @@ TEST_CASE("a partition that cannot be opened costs itself, and says why") {
   PartitionHarness harness(disk.open());
   harness.open();
   harness.run([&] {
-    CoreLoop& loop = harness.loop();
+    BrokerLoop& loop = harness.loop();
     CHECK(loop.find_copy(kPartition) == nullptr);
     REQUIRE(loop.unopened().contains(kPartition));
-    CHECK(loop.unopened().at(kPartition).find("producer snapshot") != std::string::npos);
+    CHECK(loop.unopened().at(kPartition).reason.contains("producer snapshot"));
     CHECK(loop.healing().damaged(kPartition));
   });
 }

@@ -17,7 +17,7 @@ AppendAnswer produce_kafka(ScriptedCluster& cluster, NodeId main, std::int32_t s
                                                                  .producer_epoch = 0,
                                                                  .sequence = sequence});
   const net::Promise<AppendAnswer> answer;
-  cluster.run(main, [&](CoreLoop& loop) {
+  cluster.run(main, [&](BrokerLoop& loop) {
     const batch::Header header = *batch::read_header(bytes.span());
     loop.find_partition(kPartition)
         ->produce_queue()
@@ -44,7 +44,7 @@ TEST_CASE("Kafka batches and their producers reach every replica, also from with
   CHECK(produce_kafka(cluster, 1, 100, true).error().error.code == ErrorCode::kOutOfSequence);
   REQUIRE(produce_kafka(cluster, 1, 100));
   REQUIRE(produce_kafka(cluster, 1, 110, true));
-  cluster.run(1, [](CoreLoop& loop) { loop.find_partition(kPartition)->advance_start(4); });
+  cluster.run(1, [](BrokerLoop& loop) { loop.find_partition(kPartition)->advance_start(4); });
 
   cluster.kill(3);
   SUBCASE("a new replica") {

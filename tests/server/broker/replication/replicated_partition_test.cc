@@ -57,7 +57,7 @@ bool acknowledge(ScriptedCluster& cluster, NodeId main, Offset first, Offset las
         return s != nullptr && s->ready();
       }))
     return false;
-  cluster.run(main, [&](CoreLoop& loop) {
+  cluster.run(main, [&](BrokerLoop& loop) {
     auto* s = loop.find_partition(kPartition)->subscriptions().find(kSubscription);
     s->open_stream({0, stream}, std::make_shared<test::NobodyListens>(),
                    {.attach_epoch = stream, .credit_bytes = 1 << 20, .credit_messages = 1'000},
@@ -66,7 +66,7 @@ bool acknowledge(ScriptedCluster& cluster, NodeId main, Offset first, Offset las
   const bool held = cluster.until(main, [&](Partition& p) {
     return p.subscriptions().find(kSubscription)->core().stats().in_flight > last - first;
   });
-  cluster.run(main, [&](CoreLoop& loop) {
+  cluster.run(main, [&](BrokerLoop& loop) {
     const OffsetRange range{first, last};
     loop.find_partition(kPartition)
         ->subscriptions()
@@ -83,7 +83,7 @@ bool acknowledge(ScriptedCluster& cluster, NodeId main, Offset first, Offset las
 
 Offset floor_at(ScriptedCluster& cluster, NodeId main) {
   Offset floor = 0;
-  cluster.run(main, [&](CoreLoop& loop) {
+  cluster.run(main, [&](BrokerLoop& loop) {
     floor = loop.find_partition(kPartition)->subscriptions().find(kSubscription)->core().floor();
   });
   return floor;
@@ -94,7 +94,7 @@ Offset floor_at(ScriptedCluster& cluster, NodeId main) {
 class InDebt {
  public:
   InDebt(ScriptedCluster& cluster, NodeId node) {
-    cluster.run(node, [this](CoreLoop& loop) {
+    cluster.run(node, [this](BrokerLoop& loop) {
       writers_ = net::Thread([this, &pace = loop.node().pace] {
         for (; !is_ending_; net::sleep_for(std::chrono::milliseconds(5))) {
           pace.wrote(1'000);
@@ -162,7 +162,7 @@ TEST_CASE_TEMPLATE("what is answered at quorum is on every in-sync copy, and out
   for (const NodeId node : {1, 2, 3}) CHECK(cluster.log(node, kLog) == messages(0, 50));
   CHECK(cluster.copy(1).committed == 50);
 
-  cluster.run(2, [](CoreLoop& loop) {
+  cluster.run(2, [](BrokerLoop& loop) {
     CHECK(loop.find_partition(kPartition) == nullptr);
     CHECK(loop.find_copy(kPartition)->not_main().code == ErrorCode::kNotMain);
     CHECK(loop.find_copy(kPartition)->not_main().node == 1);
@@ -214,7 +214,7 @@ TEST_CASE("a truncation and a follower's start replay little, and keep the seque
   ScriptedCluster cluster(3, three());
   REQUIRE(cluster.until_serving(1));
   for (const NodeId id : {1, 3})
-    cluster.run(id, [](CoreLoop& loop) { loop.node().config.generation_bytes = kGeneration; });
+    cluster.run(id, [](BrokerLoop& loop) { loop.node().config.generation_bytes = kGeneration; });
   for (std::uint64_t sequence = 0; sequence < 100; ++sequence)
     REQUIRE(cluster.produce(1, sequence, 1'000));
   cluster.cut(1, 2);
@@ -232,7 +232,7 @@ TEST_CASE("a truncation and a follower's start replay little, and keep the seque
   cluster.kill(3);
   cluster.start(3);
   for (const NodeId id : {1, 3}) {
-    cluster.run(id, [](CoreLoop& loop) {
+    cluster.run(id, [](BrokerLoop& loop) {
       const ProducerTable& table = loop.find_copy(kPartition)->core().producers();
       for (const std::uint64_t sequence : {99, 100}) {
         const auto verdict =
@@ -350,7 +350,7 @@ TEST_CASE_TEMPLATE("a replica with nothing takes the log from where it begins, a
   ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 20);
-  cluster.run(1, [](CoreLoop& loop) { loop.find_partition(kPartition)->advance_start(20); });
+  cluster.run(1, [](BrokerLoop& loop) { loop.find_partition(kPartition)->advance_start(20); });
   cluster.kill(3);
   cluster.lose(3);
   cluster.wipe(3);
@@ -399,7 +399,7 @@ TEST_CASE_TEMPLATE("a new main serves only what is committed by the copies of it
   cluster.kill(1);
   cluster.lose(1);
   REQUIRE(cluster.until(2, [](Partition& p) { return p.is_main(); }));
-  cluster.run(2, [](CoreLoop& loop) {
+  cluster.run(2, [](BrokerLoop& loop) {
     auto* p = loop.find_partition(kPartition);
     CHECK_FALSE(p->serving());
     CHECK(p->not_main().node == 2);
@@ -452,7 +452,9 @@ TEST_CASE("a main rolls back every rejected append while an older write is in pr
   auto older = cluster.produce_lightly(1, 1);
   REQUIRE(wait_until([&] {
     bool is_submitted = false;
-    cluster.run(1, [&](CoreLoop& loop) { is_submitted = loop.writes(1).oldest_awaited_us() > 0; });
+    cluster.run(1, [&](BrokerLoop& loop) {
+      is_submitted = loop.disks().writes(1).oldest_awaited_us() > 0;
+    });
     return is_submitted;
   }));
   cluster.disk(1).fill(true);
@@ -471,7 +473,7 @@ TEST_CASE("a replica with a full disk stores nothing that follows a rejected mar
   ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}});
   REQUIRE(cluster.until_serving(1));
   cluster.disk(2).fill(true);
-  cluster.run(1, [](CoreLoop& loop) {
+  cluster.run(1, [](BrokerLoop& loop) {
     loop.find_partition(kPartition)
         ->produce_queue()
         .append_internal(batch::make_marker({.producer_id = kProducer + 1}), [](const Status&) {});
@@ -502,7 +504,7 @@ TEST_CASE_TEMPLATE("copies come to a partition that had one, go, and come again"
     });
     REQUIRE(wait_until([&] {
       bool gone = false;
-      cluster.run(2, [&](CoreLoop& loop) { gone = loop.find_copy(kPartition) == nullptr; });
+      cluster.run(2, [&](BrokerLoop& loop) { gone = loop.find_copy(kPartition) == nullptr; });
       return gone;
     }));
     CHECK(cluster.log(2, kLog).empty());
@@ -550,7 +552,7 @@ TEST_CASE_TEMPLATE("what a replica stores while it is out of the set counts as n
   cluster.start(3);
   bool limited = false;
   CHECK(wait_until([&] {
-    cluster.run(3, [&](CoreLoop& loop) { limited |= loop.node().pace.limit().has_value(); });
+    cluster.run(3, [&](BrokerLoop& loop) { limited |= loop.node().pace.limit().has_value(); });
     return cluster.record().in_sync.size() == 3;
   }));
   CHECK(cluster.copy(3).end == 20);
@@ -594,7 +596,7 @@ TEST_CASE_TEMPLATE("replicas let go of delayed messages when their main has", Di
   cluster.lose(1);
   REQUIRE(cluster.until_serving(2));
   REQUIRE(cluster.until(2, [](Partition& p) { return p.due_index().counted(); }));
-  cluster.run(2, [&](CoreLoop& loop) {
+  cluster.run(2, [&](BrokerLoop& loop) {
     const DueIndex& due = loop.find_partition(kPartition)->due_index();
     CHECK(due.oldest_delayed() == 2);
     CHECK(due.removed_to() >= DueKey{soon, 4});
@@ -665,7 +667,7 @@ TEST_CASE("a new main accepts acks main below min-in-sync") {
   const auto note = [&](const AppendAnswer& answer) {
     may_be_stored = !answer && answer.error().may_be_stored;
   };
-  cluster.run(2, [&](CoreLoop& loop) {
+  cluster.run(2, [&](BrokerLoop& loop) {
     const SharedBytes bytes = ScriptedCluster::batch(5);
     ProduceQueue& queue = loop.find_copy(kPartition)->produce_queue();
     queue.produce(*batch::read_header(bytes.span()), bytes, 0, protocol::Acks::main, note,
@@ -705,7 +707,7 @@ TEST_CASE(
   ScriptedCluster cluster(2, {.replicas = {1}, .in_sync = {1}});
   REQUIRE(cluster.until_serving(1));
   cluster.disk(1).hold();
-  cluster.run(1, [&](CoreLoop& loop) {
+  cluster.run(1, [&](BrokerLoop& loop) {
     loop.find_partition(kPartition)->cursor_log().prove_main([&](Status status) {
       confirmed = std::move(status);
     });
@@ -725,7 +727,7 @@ TEST_CASE("a stored batch is not rejected because a later acknowledged one was d
   REQUIRE(cluster.until_serving(2));
   const auto send_after_loss = [&](std::uint64_t sequence) {
     ErrorCode code = ErrorCode::kInternal;
-    cluster.run(2, [&](CoreLoop& loop) {
+    cluster.run(2, [&](BrokerLoop& loop) {
       const SharedBytes bytes = ScriptedCluster::batch(sequence);
       loop.find_partition(kPartition)
           ->produce_queue()
@@ -792,11 +794,12 @@ TEST_CASE("a start corrects an epoch table that disagrees with the log") {
   }
   cluster.cut(2, 3);
   bool is_written = false;
-  cluster.run(3, [&](CoreLoop& loop) {
+  cluster.run(3, [&](BrokerLoop& loop) {
     const auto row = wrong.encode();
     const storage::StatePut put{storage::Table::kCursor, epochs_row_key(kPartition, false),
                                 std::string(row.begin(), row.end())};
-    loop.writes(1).add({}, {put}, [&](ErrorCode error) { is_written = error == ErrorCode::kOk; });
+    loop.disks().writes(1).add({}, {put},
+                               [&](ErrorCode error) { is_written = error == ErrorCode::kOk; });
   });
   REQUIRE(cluster.until(3, [&](Partition&) { return is_written; }));
   cluster.kill(3);
@@ -809,8 +812,8 @@ TEST_CASE("a main with a longer, older tail reports the messages of the epoch th
   const MainEpoch missed = supersede_second_epoch(cluster);
   const auto is_lost = [&](Acknowledged ack) {
     Status held;
-    cluster.run(1,
-                [&](CoreLoop& loop) { held = loop.find_copy(kPartition)->discards().check(ack); });
+    cluster.run(
+        1, [&](BrokerLoop& loop) { held = loop.find_copy(kPartition)->discards().check(ack); });
     return !held && held.error().code == ErrorCode::kAcknowledgedLost;
   };
   SUBCASE("the producer knows where its messages of that epoch start") {

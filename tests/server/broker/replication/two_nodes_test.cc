@@ -19,8 +19,8 @@ Subscription& subscription_of(Partition& partition) {
   return *partition.subscriptions().find(kSubscription);
 }
 
-Result<Coordinator*> coordinator_on(CoreLoop& loop) {
-  return loop.coordinator(kTopic, *loop.image().find_topic(kTopic)->subscriptions.begin());
+Result<Coordinator*> coordinator_on(BrokerLoop& loop) {
+  return loop.coordinators().of(kTopic, *loop.image().find_topic(kTopic)->subscriptions.begin());
 }
 
 // Partition 0 is on node 1, which therefore coordinates the failover subscription, and partition 1
@@ -45,7 +45,8 @@ struct TwoNodes {
     return cluster.until(index + 1, condition, index);
   }
   void at(std::uint32_t index, const std::function<void(Partition&)>& work) {
-    cluster.run(index + 1, [&](CoreLoop& loop) { work(*loop.find_partition(kPartition + index)); });
+    cluster.run(index + 1,
+                [&](BrokerLoop& loop) { work(*loop.find_partition(kPartition + index)); });
   }
   void produce(std::uint32_t index, std::uint64_t sequence = 0) {
     REQUIRE(cluster.begin_produce(index + 1, ScriptedCluster::batch(sequence), index).get());
@@ -80,7 +81,7 @@ struct TwoNodes {
   // Attaches a consumer at the coordinator on a node, and returns its attach epoch.
   std::uint64_t attach(const std::string& name, std::uint64_t session, NodeId node = 1) {
     std::uint64_t epoch = 0;
-    cluster.run(node, [&](CoreLoop& loop) {
+    cluster.run(node, [&](BrokerLoop& loop) {
       const auto coordinator = coordinator_on(loop);
       REQUIRE_MESSAGE(coordinator.has_value(), coordinator.error().message);
       epoch = (*coordinator)
@@ -94,8 +95,8 @@ struct TwoNodes {
   // Returns the epoch under which the consumer has the partition, or 0.
   std::uint64_t granted(std::uint64_t attachment, std::uint32_t index) {
     std::uint64_t epoch = 0;
-    cluster.run(1, [&](CoreLoop& loop) {
-      for (const auto& grant : loop.find_coordinator(kSubscription)->core().grants(attachment)) {
+    cluster.run(1, [&](BrokerLoop& loop) {
+      for (const auto& grant : loop.coordinators().find(kSubscription)->core().grants(attachment)) {
         if (grant.partition == index) epoch = grant.epoch;
       }
     });
@@ -178,15 +179,15 @@ TEST_CASE_FIXTURE(
     TwoNodes,
     "a coordinator ends where its partition's main ends, and begins higher at the next one") {
   const auto alice = attach("alice", 11);
-  cluster.run(2, [](CoreLoop& loop) {
+  cluster.run(2, [](BrokerLoop& loop) {
     const auto other = coordinator_on(loop);
     REQUIRE_FALSE(other.has_value());
     CHECK(other.error().code == ErrorCode::kNotMain);
     CHECK(other.error().node == 1);
   });
   move(0, 2, 2);
-  cluster.run(1, [](CoreLoop& loop) {
-    CHECK(loop.find_coordinator(kSubscription) == nullptr);
+  cluster.run(1, [](BrokerLoop& loop) {
+    CHECK(loop.coordinators().find(kSubscription) == nullptr);
     const auto here = coordinator_on(loop);
     REQUIRE_FALSE(here.has_value());
     CHECK(here.error().node == 2);
@@ -194,7 +195,8 @@ TEST_CASE_FIXTURE(
   CHECK(attach("alice", 11, 2) > alice);
   // The same node again, in a later epoch: another one may have been main in between.
   move(0, 2, 4);
-  cluster.run(2, [](CoreLoop& loop) { CHECK(loop.find_coordinator(kSubscription) == nullptr); });
+  cluster.run(2,
+              [](BrokerLoop& loop) { CHECK(loop.coordinators().find(kSubscription) == nullptr); });
 }
 
 TEST_CASE_FIXTURE(
@@ -202,7 +204,7 @@ TEST_CASE_FIXTURE(
   get_ahead_of_node_two();
   const auto await = [&](std::uint32_t within_ms) {
     net::Promise<Status> outcome;
-    cluster.run(1, [&](CoreLoop& loop) {
+    cluster.run(1, [&](BrokerLoop& loop) {
       await_mains(loop, kTopic, within_ms, [outcome](const Status& known) { outcome.set(known); });
     });
     return outcome;

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/replica/partition.h"
 
 namespace andyx::simulation {
@@ -36,7 +36,8 @@ std::string describe_machine(const Machine& machine) {
 
 std::string describe_replica(const Machine& machine, PartitionId id) {
   server::Node* const node = machine.node();
-  server::Partition* const replica = node == nullptr ? nullptr : node->loop_of(id).find_copy(id);
+  server::Partition* const replica =
+      node == nullptr ? nullptr : broker_of(node->loop_of(id)).find_copy(id);
   if (replica == nullptr) return {};
   std::string text = fmt::format(" | {}{}:", machine.id(), replica->serving() ? " serves" : "");
   for (const bool internal : {false, true}) {

@@ -1,6 +1,6 @@
 #include "tests/sim/cluster/nodes/coordinator_checker.h"
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 
 namespace andyx::simulation {
 
@@ -21,7 +21,8 @@ void CoordinatorChecker::check(Cluster& cluster) {
       const server::PartitionRecord& record = topic.partitions()[subscription.coordinator];
       server::Node* const main = record.main == 0 ? nullptr : cluster.machine(record.main).node();
       if (main == nullptr) continue;
-      if (const auto* found = main->loop_of(record.partition_id).find_coordinator(subscription.id))
+      if (const auto* found =
+              broker_of(main->loop_of(record.partition_id)).coordinators().find(subscription.id))
         check_consumers(*found);
     }
   }

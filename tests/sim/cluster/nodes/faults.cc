@@ -3,7 +3,7 @@
 #include <array>
 
 #include "server/app/metadata_recovery.h"
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/replica/partition.h"
 #include "tests/sim/cluster/disk/objects.h"
 #include "tests/sim/cluster/kafka/main_probe.h"
@@ -499,7 +499,8 @@ struct Follower {
 
   bool is_joining() const {
     if (main->node() == nullptr) return false;
-    server::Partition* const replica = main->node()->loop_of(partition).find_copy(partition);
+    server::Partition* const replica =
+        broker_of(main->node()->loop_of(partition)).find_copy(partition);
     const auto* const core = replica == nullptr ? nullptr : replica->replicated_log(false).main();
     return core != nullptr && core->pending() &&
            core->pending()->in_sync.size() > core->record().in_sync.size();

@@ -1,6 +1,6 @@
 #include "tests/sim/cluster/nodes/log_checker.h"
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/replica/partition.h"
 
 namespace andyx::simulation {
@@ -68,7 +68,7 @@ void LogChecker::check() {
       if (replaced > 0) of_messages.version = of_internal.version = 0;  // to check the new disk
       for (const Machine* member : cluster_.members()) {
         if (member->node() == nullptr) continue;
-        server::Partition* const replica = member->node()->loop_of(id).find_copy(id);
+        server::Partition* const replica = broker_of(member->node()->loop_of(id)).find_copy(id);
         if (replica == nullptr || replica->removed()) continue;
         check_replica(messages, *member, *replica, of_messages);
         check_replica(internal, *member, *replica, of_internal);

@@ -128,9 +128,9 @@ void ScriptedCluster::launch(Member& member) {
           {.self = node.config.node_id, .incarnation = node.incarnation, .backoff_max_ms = 20},
           &events);
     };
-    node.loops.push_back(std::make_unique<CoreLoop>(node, 0, *net::Loop::create()));
+    node.loops.push_back(std::make_unique<BrokerLoop>(node, 0, *net::Loop::create()));
     NativeDoor* const door = NativeDoor::open(node).front();
-    member.loop = node.loops.front().get();
+    member.loop = &broker_of(*node.loops.front());
     member.loop->net_loop().post([&, first = image_] {
       const Status opened = member.loop->open_partitions(first);
       ready.set(opened ? door->listen(address(member.record.id)) : opened);
@@ -282,8 +282,8 @@ void ScriptedCluster::report_discarded(TopicId, std::uint32_t index, DiscardedRa
   publish();
 }
 
-void ScriptedCluster::run(NodeId id, const std::function<void(CoreLoop&)>& work) {
-  CoreLoop& loop = *members_.at(id).loop;
+void ScriptedCluster::run(NodeId id, const std::function<void(BrokerLoop&)>& work) {
+  BrokerLoop& loop = *members_.at(id).loop;
   run_and_wait(loop.net_loop(), [&] { work(loop); });
 }
 
@@ -291,7 +291,7 @@ bool ScriptedCluster::until(NodeId id, const std::function<bool(Partition&)>& co
                             std::uint32_t index) {
   return wait_until([&] {
     bool is_true = false;
-    run(id, [&](CoreLoop& loop) {
+    run(id, [&](BrokerLoop& loop) {
       Partition* const replica = loop.find_copy(kPartition + index);
       is_true = replica != nullptr && condition(*replica);
     });
@@ -301,7 +301,7 @@ bool ScriptedCluster::until(NodeId id, const std::function<bool(Partition&)>& co
 
 link::Reply ScriptedCluster::call(NodeId from, NodeId to, const NodeLinks::Fill& fill) {
   const net::Promise<link::Reply> response;
-  run(from, [&](CoreLoop& loop) {
+  run(from, [&](BrokerLoop& loop) {
     loop.links()->call(to, fill, 30'000, [&](link::Reply got) { response.set(std::move(got)); });
   });
   return response.get();
@@ -324,7 +324,7 @@ SharedBytes ScriptedCluster::batch(std::uint64_t sequence, std::size_t bytes,
 net::Promise<Status> ScriptedCluster::begin_produce(NodeId id, SharedBytes bytes,
                                                     std::uint32_t index) {
   net::Promise<Status> stored;
-  run(id, [&](CoreLoop& loop) {
+  run(id, [&](BrokerLoop& loop) {
     loop.find_copy(kPartition + index)
         ->produce_queue()
         .append_internal(std::move(bytes), [stored](const Status& status) { stored.set(status); });
@@ -341,7 +341,7 @@ Status ScriptedCluster::produce(NodeId id, std::uint64_t sequence, std::size_t b
 
 net::Promise<ErrorCode> ScriptedCluster::produce_lightly(NodeId id, std::uint64_t sequence) {
   net::Promise<ErrorCode> outcome;
-  run(id, [&](CoreLoop& loop) {
+  run(id, [&](BrokerLoop& loop) {
     const SharedBytes bytes = batch(sequence);
     loop.find_copy(kPartition)
         ->produce_queue()
@@ -362,7 +362,7 @@ std::vector<std::string> ScriptedCluster::log(NodeId id, storage::LogId log) {
 LocalCopy ScriptedCluster::copy(NodeId id) {
   LocalCopy found;
   run(id,
-      [&](CoreLoop& loop) { found = loop.find_copy(kPartition)->replicated_log(false).copy(); });
+      [&](BrokerLoop& loop) { found = loop.find_copy(kPartition)->replicated_log(false).copy(); });
   return found;
 }
 

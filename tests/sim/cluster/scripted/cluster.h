@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "server/broker/loop/core_loop.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/loop/replication_control.h"
 #include "server/broker/replica/partition.h"
 #include "tests/server/broker/kept_disk.h"
@@ -65,7 +65,7 @@ class ScriptedCluster final : private ReplicationControl {
   std::size_t proposals() const { return proposals_; }
   bool says_failing() const { return is_failing_; }  // the last report about any node's fetches
 
-  void run(NodeId id, const std::function<void(CoreLoop&)>& work);
+  void run(NodeId id, const std::function<void(BrokerLoop&)>& work);
   // Tests `condition` on the node's loop, as wait_until() does.
   bool until(NodeId id, const std::function<bool(Partition&)>& condition, std::uint32_t index = 0);
   bool until_serving(NodeId id) {
@@ -93,7 +93,7 @@ class ScriptedCluster final : private ReplicationControl {
     std::unique_ptr<KeptDisk> disk;
     bool is_wiped = false;
     simulation::Process* process = nullptr;
-    CoreLoop* loop = nullptr;  // null while the node is down
+    BrokerLoop* loop = nullptr;  // null while the node is down
   };
 
   void propose_in_sync(TopicId, std::uint32_t index, const SetProposal& proposal) override;

@@ -19,18 +19,18 @@
 
 namespace andyx::server {
 
-class Partition;
+class PartitionLog;
 
 class BlockTurn {
  public:
   bool is_held() const { return held_ != nullptr; }
   // Returns false if reading from `offset` needs a new turn.
-  bool may_read(const Partition& partition, Offset offset);
+  bool may_read(const PartitionLog& partition, Offset offset);
   // Replaces the current turn or request. Neither function is called after this object is gone.
-  void request(const Partition& partition, std::uint64_t consumer, std::function<void()> granted,
+  void request(const PartitionLog& partition, std::uint64_t consumer, std::function<void()> granted,
                std::function<void()> expired);
   // Learns from the result of a read where the turn's block ends.
-  void has_read(const Partition& partition, Offset offset,
+  void has_read(const PartitionLog& partition, Offset offset,
                 const Result<std::vector<SharedBytes>>& batches);
   // Releases the turn if its block ends at or before `offset`.
   void reach(Offset offset);

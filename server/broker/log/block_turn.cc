@@ -1,4 +1,4 @@
-#include "server/broker/tiering/block_turn.h"
+#include "server/broker/log/block_turn.h"
 
 #include <cstdint>
 #include <functional>
@@ -6,22 +6,21 @@
 #include <utility>
 #include <vector>
 #include "protocol/batch/batch_reader.h"
-#include "server/broker/loop/core_loop.h"
-#include "server/broker/replica/partition.h"
+#include "server/broker/log/partition_log.h"
 #include "server/broker/source/remote_storage.h"
 
 namespace andyx::server {
 
-bool BlockTurn::may_read(const Partition& partition, Offset offset) {
+bool BlockTurn::may_read(const PartitionLog& partition, Offset offset) {
   reach(offset);
-  if (is_held() || offset >= partition.tier().remote().end()) return true;
-  const RemoteLog remote = partition.tier().source().remote();
+  if (is_held() || offset >= partition.location().remote().end()) return true;
+  const RemoteLog remote = partition.location().source().remote();
   if (!remote.holds(offset) || !partition.loop().node().remote) return true;
   const auto block = remote.cached_block(offset);
   return block && block->from < offset;
 }
 
-void BlockTurn::request(const Partition& partition, std::uint64_t consumer,
+void BlockTurn::request(const PartitionLog& partition, std::uint64_t consumer,
                         std::function<void()> granted, std::function<void()> expired) {
   constexpr std::uint64_t kMaxTurnMs = 10'000;
   release();
@@ -38,11 +37,11 @@ void BlockTurn::request(const Partition& partition, std::uint64_t consumer,
       });
 }
 
-void BlockTurn::has_read(const Partition& partition, Offset offset,
+void BlockTurn::has_read(const PartitionLog& partition, Offset offset,
                          const Result<std::vector<SharedBytes>>& batches) {
   // Hundreds of such blocks fit into the cache.
   constexpr std::uint64_t kSmallBlockBytes = 32 * limits::kKiB;
-  const RemoteLog remote = partition.tier().source().remote();
+  const RemoteLog remote = partition.location().source().remote();
   if (!batches || batches->empty() || !remote.holds(offset)) return release();
   if (end_ != kNoOffset) return;
   const auto block = remote.cached_block(offset);
