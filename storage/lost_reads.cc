@@ -8,6 +8,7 @@
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
 #include "storage/log_reader.h"
+#include "storage/read_plan.h"
 #include "storage/steady_time.h"
 
 namespace andyx::storage {
@@ -89,10 +90,12 @@ Result<SharedBytes> LostReader::read_batch(const BatchKey& key, const std::optio
   auto batch = read_verified(segments, key, *place);
   if (!batch && batch.error().code == ErrorCode::kCorrupt)
     batch = read_source_of_copy(database_, key, *place, sources_);
-  if (batch || segments.has(place->file, 0)) return batch;
+  if (batch || segments.has(place->file, end_of(*place))) return batch;
   return fail(
-      ErrorCode::kDataLoss, "the segment " + segments.kept_path(place->file) + " is missing",
-      "Put the file back, and restart the node. To give its data up, start the node once with --accept-data-loss.");
+      ErrorCode::kDataLoss,
+      "the segment " + segments.kept_path(place->file) +
+          (segments.has(place->file, 0) ? " is incomplete" : " is missing"),
+      "Put the whole file back, and restart the node. To give its data up, start the node once with --accept-data-loss.");
 }
 
 bool LostReader::add_batch(SharedBytes batch) {

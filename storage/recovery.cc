@@ -336,8 +336,9 @@ Status Recovery::lose_unplaced(Generation generation, bool has_table) {
               if (!place) return;
               const auto end =
                   wal::record_end(place->record, std::uint64_t{place->at} + place->size);
-              lacks_segment_ = lacks_segment_ || !segments.has(place->file, 0);
-              if (!segments.has(place->file, end)) lose(decoded->log, before, first, last + 1);
+              if (segments.has(place->file, end)) return;
+              lacks_segment_ = true;
+              lose(decoded->log, before, first, last + 1);
             });
         return status.has_value();
       });

@@ -162,8 +162,12 @@ Result<SharedBytes> Segments::read(const Place& place) {
     return fail(got.error().code,
                 "cannot read segment " + name_of(place.file) + ": " + got.error().message);
   }
-  if (*got != size) return too_short(place);
-  return without_heads(std::move(bytes), begin);
+  if (*got == size) return without_heads(std::move(bytes), begin);
+  if (!has(place.file, begin + size)) return too_short(place);
+  const std::string why = "the segment " + name_of(place.file) +
+                          " has become shorter; put the whole file back and restart the node";
+  if (on_disappeared_) on_disappeared_(why);
+  return fail(ErrorCode::kIo, why);
 }
 
 std::vector<SharedBytes> Segments::read_all(LogId log, std::span<const Place> places) {

@@ -104,6 +104,11 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
     if (found) {
       report.warnings = std::move(found->damaged);
       mark = std::move(*found);
+      if (const Status complete = check_wal_is_complete(*fs, *directory_, mark->mark); !complete) {
+        if (!options_.accept_data_loss || complete.error().code != ErrorCode::kDataLoss)
+          ANDYX_TRY(complete);
+        report.was_salvaged = true;
+      }
     } else {
       report.warnings.push_back(
           found.error().message +
@@ -138,9 +143,10 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
   if (!round && round.error().code == ErrorCode::kCorrupt) {
     const std::string damage = round.error().message;
     if (!options_.accept_data_loss) {
-      return fail(ErrorCode::kCorrupt, damage,
-                  "Restore the data directory from a backup, or start the node once with "
-                  "--accept-data-loss to keep the data that is still readable.");
+      return fail(
+          ErrorCode::kCorrupt, damage,
+          "If a file was moved, put it back. Otherwise, restore the data directory from a backup, or start the node once with "
+          "--accept-data-loss to keep the data that is still readable.");
     }
     database_.reset();
     failed_early_.clear();

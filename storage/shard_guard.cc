@@ -89,7 +89,8 @@ void ShardGuard::check_free_space() {
     health_.set_waiting_copy_bytes(0);
     options_.on_full();
   }
-  if (options_.reserve != nullptr) options_.reserve->refill(*free);
+  // After a failure, the path may lead to another file system.
+  if (options_.reserve != nullptr && !health_.fenced()) options_.reserve->refill(*free);
 }
 
 }  // namespace andyx::storage

@@ -297,9 +297,9 @@ void ShardWriter::commit_overlapping(std::vector<QueuedGroup> groups, std::uint6
     wait_for_sync();  // answers keep their order
     return answer(false, groups);
   }
-  syncer_.sync([this, groups = std::move(groups), bytes, round = round_,
+  syncer_.sync([this, groups = std::move(groups), bytes, next = next_mark(true),
                 ends = ends_](const rocksdb::IOStatus& synced) {
-    conclude(mark(synced, round, ends, syncer_.since_us()), groups, bytes);
+    conclude(mark(synced, next, ends, syncer_.since_us()), groups, bytes);
   });
 }
 
@@ -309,7 +309,7 @@ Status ShardWriter::commit_batches() {
   running_since_us_.store(started, std::memory_order_release);
   rocksdb::Status written = write(batch_, false);
   if (written.ok()) written = syncer_.sync_on_this_thread();
-  Status marked = mark(written, round_, ends_, started);
+  Status marked = mark(written, next_mark(true), ends_, started);
   running_since_us_.store(0, std::memory_order_release);
   return marked;
 }
@@ -320,21 +320,26 @@ Status ShardWriter::commit(RoundBatch& batch, bool sync) {
   const std::int64_t started = steady_us();
   running_since_us_.store(started, std::memory_order_release);
   const auto written = write(batch, sync);
-  Status marked = mark(written, round_, ends_, started);
+  Status marked = mark(written, next_mark(sync), ends_, started);
   running_since_us_.store(0, std::memory_order_release);
   if (sync) syncer_.file_became_durable();
   return marked;
 }
 
+// Returns the mark for the record that has just been written.
+Mark ShardWriter::next_mark(bool is_synced) const {
+  const Segments::Tail tail = is_synced ? database_.segments().tail() : Segments::Tail{};
+  return {.round = round_, .fsync = options_.fsync, .wal = {tail.file, tail.bytes}};
+}
+
 // Moves the watermark once the WAL is synced.
-Status ShardWriter::mark(const rocksdb::Status& written, const Round& round, const RecentEnds& ends,
+Status ShardWriter::mark(const rocksdb::Status& written, const Mark& next, const RecentEnds& ends,
                          std::int64_t started_us) {
   if (!written.ok()) {
     health_.fence("a write failed: " + written.ToString());
     return health_.check();
   }
-  if (Status marked = watermark_.publish({.round = round, .fsync = options_.fsync}, ends);
-      !marked) {
+  if (Status marked = watermark_.publish(next, ends); !marked) {
     health_.fence(marked.error().message);
     return health_.check();
   }

@@ -107,7 +107,8 @@ class ShardWriter {
   Status commit_batches();
   Status commit(RoundBatch& batch, bool sync);
   rocksdb::Status write(RoundBatch& batch, bool sync);
-  Status mark(const rocksdb::Status& written, const Round& round, const RecentEnds& ends,
+  Mark next_mark(bool is_synced) const;
+  Status mark(const rocksdb::Status& written, const Mark& next, const RecentEnds& ends,
               std::int64_t started_us);
   void conclude(const Status& committed, const std::vector<QueuedGroup>& groups,
                 std::uint64_t bytes);

@@ -7,11 +7,13 @@
 #include <limits>
 
 #include "protocol/base/count_text.h"
+#include "protocol/base/try.h"
 #include "storage/files/bad_blocks.h"
 #include "storage/files/crc32c.h"
 #include "storage/files/record_file.h"
 #include "storage/files/wal_layout.h"
 #include "storage/rocksdb_error.h"
+#include "storage/segments.h"
 #include "storage/wal_record.h"
 
 namespace andyx::storage {
@@ -314,6 +316,21 @@ Status save_aside(DataDirectory& directory, const std::string& name, std::string
   return {};
 }
 
+std::pair<std::size_t, std::string_view> number_order(std::string_view name) {
+  return {name.size(), name};
+}
+
+// Returns the names in the order of their numbers.
+Result<std::vector<std::string>> list_wal_files(rocksdb::FileSystem& fs,
+                                                const std::string& folder) {
+  std::vector<std::string> names;
+  const auto listed = fs.GetChildren(folder, rocksdb::IOOptions(), &names, nullptr);
+  if (!listed.ok() && !listed.IsNotFound()) return rocksdb_error(listed, "list " + folder);
+  std::erase_if(names, [](const std::string& name) { return !name.ends_with(".log"); });
+  std::ranges::sort(names, {}, number_order);
+  return names;
+}
+
 }  // namespace
 
 MendedWal mend_wal(std::string_view file, bool last, std::uint64_t acknowledged_round,
@@ -321,27 +338,42 @@ MendedWal mend_wal(std::string_view file, bool last, std::uint64_t acknowledged_
   return Mender(file, last, acknowledged_round, before).run();
 }
 
+Status check_wal_is_complete(rocksdb::FileSystem& fs, const DataDirectory& directory,
+                             const Mark& mark) {
+  if (!mark.fsync || mark.wal.bytes == 0) return {};
+  const std::string name = name_of(mark.wal.file), path = directory.database_path() + "/" + name;
+  std::uint64_t bytes = 0;
+  const auto sized = fs.GetFileSize(path, {}, &bytes, nullptr);
+  if (bytes >= mark.wal.bytes) return {};
+  if (!sized.ok() && !sized.IsNotFound() && !sized.IsPathNotFound())
+    return rocksdb_error(sized, "determine the size of " + path);
+  // After a flush, the file becomes a segment, which can be freed before the next mark is synced.
+  const auto names = list_wal_files(fs, directory.database_path());
+  ANDYX_TRY(names);
+  if ((!names->empty() && number_order(names->back()) > number_order(name)) ||
+      fs.FileExists(directory.segments_path() + "/" + name, {}, nullptr).ok())
+    return {};
+  return fail(
+      ErrorCode::kDataLoss,
+      path + (sized.ok() ? " is incomplete" : " is missing") + ", and it has the newest messages",
+      "Put the whole file back, and start the node. If it is lost, start the node once with --accept-data-loss, which then fetches what other replicas have.");
+}
+
 Result<WalRepair> repair_wal_files(rocksdb::FileSystem& fs, DataDirectory& directory,
                                    const std::optional<Mark>& mark) {
   WalRepair repair;
   if (mark && !mark->fsync) return repair;  // any part of its end may be missing
-  std::vector<std::string> names;
   const std::string folder = directory.database_path();
-  const auto listed = fs.GetChildren(folder, rocksdb::IOOptions(), &names, nullptr);
-  if (listed.IsNotFound()) return repair;
-  if (!listed.ok()) return rocksdb_error(listed, "list " + folder);
-  std::erase_if(names, [](const std::string& name) { return !name.ends_with(".log"); });
-  std::ranges::sort(names, {}, [](const std::string& name) {  // by number
-    return std::pair(name.size(), name);
-  });
+  const auto names = list_wal_files(fs, folder);
+  ANDYX_TRY(names);
   WalEnd before;
   const std::uint64_t acknowledged = mark ? mark->round.number : kAll;
-  for (const std::string& name : names) {
+  for (const std::string& name : *names) {
     const std::string path = folder + "/" + name;
     const auto read = files::read_past_bad_blocks(fs, path);
     if (!read) return std::unexpected(read.error());
     const std::string& file = *read;
-    const MendedWal mended = mend_wal(file, name == names.back(), acknowledged, before);
+    const MendedWal mended = mend_wal(file, name == names->back(), acknowledged, before);
     before = mended.last;
     if (!repair.first_gone_round) repair.first_gone_round = mended.first_gone_round;
     // The first lost round counts as 1 if no intact record precedes it.

@@ -44,7 +44,21 @@ struct EndsHead {
   std::uint64_t count = 0;
 };
 constexpr std::size_t kEndBytes = sizeof(LogId) + sizeof(Offset);
-static_assert(kMarkBytes + sizeof(EndsHead) + RecentEnds::kMost * kEndBytes <= kSlotBytes);
+
+// At the end of the sector. Versions before 0.6.0 ignore it, and write zeros there.
+struct WalTrailer {
+  SyncedWal wal;
+  std::uint64_t checksum = XXH3_64bits(&wal, sizeof wal);
+};
+constexpr std::size_t kTrailerAt = kSlotBytes - sizeof(WalTrailer);
+static_assert(kMarkBytes + sizeof(EndsHead) + RecentEnds::kMost * kEndBytes <= kTrailerAt);
+
+SyncedWal decode_trailer(std::string_view after_mark) {
+  WalTrailer stored{};
+  if (after_mark.size() != kSlotBytes - kMarkBytes) return {};
+  std::memcpy(&stored, after_mark.data() + kTrailerAt - kMarkBytes, sizeof stored);
+  return stored.checksum == WalTrailer{stored.wal}.checksum ? stored.wal : SyncedWal{};
+}
 
 std::string encode(const RecentEnds& ends) {
   const EndsHead head{.complete_after = ends.complete_after(), .count = ends.ends().size()};
@@ -176,6 +190,7 @@ Result<MarkFound> Watermark::load(rocksdb::FileSystem& fs, const std::string& pa
                     files::copy_path(path));
   }
   found.mark = to_mark(*newest.newest);
+  found.mark.wal = decode_trailer(newest.ends);
   decode_ends(newest.ends, found);
   return found;
 }
@@ -217,6 +232,8 @@ Status Watermark::publish(const Mark& mark, const RecentEnds& ends) {
   slot.checksum = checksum_of(slot);
   std::string bytes = std::string(reinterpret_cast<const char*>(&slot), kMarkBytes) + encode(ends);
   bytes.resize(kSlotBytes);  // a part of a sector that cannot be read could not be written
+  const WalTrailer trailer{mark.wal};
+  std::memcpy(bytes.data() + kTrailerAt, &trailer, sizeof trailer);
   const std::size_t next = next_;
   const auto status = files_[next]->Write(0, bytes, rocksdb::IOOptions(), nullptr);
   if (!status.ok()) return rocksdb_error(status, "write the watermark");

@@ -32,10 +32,16 @@ class FSRandomRWFile;
 
 namespace andyx::storage {
 
+// The WAL file that a group commit was synced to, and its length after that. 0 bytes: unknown.
+struct SyncedWal {
+  std::uint64_t file = 0, bytes = 0;
+};
+
 struct Mark {
   Round round;
   bool clean_stop = false;
   bool fsync = true;
+  SyncedWal wal{};
 };
 
 struct MarkFound {

@@ -271,6 +271,10 @@ Result<NodeSpec> Server::introduce_node() {
   const auto outdated = entry_->check(spec);
   if (!outdated) return std::unexpected(outdated.error());
   if (*outdated) spec.intact = ends_proved_ = false;
+  // The record of the last start can be lost with the WAL, and a single node cannot rejoin.
+  if (node_.config.accept_data_loss && node_.config.join.empty() &&
+      !has_known_other_nodes(node_.config.data_dir))
+    spec.starts.clear();
   return spec;
 }
 

@@ -93,6 +93,16 @@ class LogUpload {
     log_.positions_hash = 0;
   }
 
+  // Otherwise, every attempt would upload the chunks before a lost range again, and then fail.
+  Status check_new_batches_readable() const {
+    for (const storage::LostStretch& lost : context_.shard.lost()) {
+      const Offset from = std::max({lost.from, log_.end, chunks_end(), cut_.pin->start});
+      if (lost.log == data_log(cut_.partition) && from < std::min(lost.to, cut_.end))
+        ANDYX_TRY(local_.read(from, 1));
+    }
+    return {};
+  }
+
   Status upload_messages() {
     closes_chunk_ = log_.tail_began_us != 0 && is_tail_old();
     ANDYX_TRY(drop_other_history());
@@ -103,6 +113,7 @@ class LogUpload {
     const auto at_least_to = plan_chunks();
     ANDYX_TRY(at_least_to);
     ANDYX_TRY(count_chunk_bytes());
+    ANDYX_TRY(check_new_batches_readable());
     const Offset read_from = chunks_end();
     // After a failed write, the earlier chunks still count, if they pass the check below.
     const Status uploaded = upload_batches(*at_least_to);

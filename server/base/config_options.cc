@@ -474,7 +474,7 @@ void add_storage_options(CLI::App& app, Config& config) {
       "--accept-data-loss", config.accept_data_loss,
       "Give up the disks that are no longer in --disks. If there are none, start even though both "
       "copies of a database file are corrupt or metadata has been lost, and keep the data that can "
-      "still be read. Also give up the messages of missing segment files that no other replica has. "
+      "still be read. Also give up the messages of missing or incomplete .log files that no other replica has. "
       "Use this for one start only. It has no environment variable.");
   group.number(
       "--tail-cache-bytes", config.tail_cache_bytes, limits::kMiB, std::uint64_t{1} << 40,

@@ -111,7 +111,8 @@ std::size_t named_as_lost(const Cli& cli, const std::string& topic) {
   return lost;
 }
 
-// A node without other replicas waits for a missing segment (tests/system/missing_segment_test.py).
+// A node without other replicas waits for a missing or short segment
+// (tests/system/missing_segment_test.py).
 void give_up_segment(const ServerProcess& stopped) {
   std::vector<std::string> flags = kSmallGenerations;
   flags.emplace_back("--accept-data-loss");
@@ -145,7 +146,8 @@ TEST_CASE("one node: whatever happens to one of its files, it serves the rest an
       CAPTURE(what);
       files::test::copy_folder(kept.file("whole"), server.data_dir());
       files::test::do_damage(server.data_dir() + '/' + name, damage);
-      if (name.starts_with("segments/") && damage == Damage::kRemoved) give_up_segment(server);
+      if (name.starts_with("segments/") && damage != Damage::kBit && damage != Damage::kLastSector)
+        give_up_segment(server);
       start_as_advised(server);
       std::size_t lost = 0;
       for (const std::string& topic : kTopics) {

@@ -391,3 +391,26 @@ def test_no_transaction_hangs_if_an_unclean_election_loses_its_marker(cluster: C
     cluster.start()
     follower.kill()
     assert visible(cluster, topic, stable=8) == [b"committed", b"next transaction"]
+
+
+def test_a_lost_abort_marker_hides_no_committed_transaction(start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    node.create_topic("t", 1)
+    writer = Writer(node, "t")
+    writer.write(b"aborted")
+    node.stop()
+    earlier = set((node.data / "segments").iterdir())
+    node.start()
+    writer.end(commit=False)
+    node.stop()
+    with_marker = set((node.data / "segments").iterdir()) - earlier
+    node.start()
+    writer.write(b"committed")
+    writer.end(commit=True)
+    node.stop()
+    for segment in with_marker:
+        segment.unlink(missing_ok=True)
+    node.options = [*node.options, "--accept-data-loss"]
+    node.start()
+    wait_for(lambda: fetch(node, "t", 1).error_code == 0 and node.partitions("t")[0]["lost"] == 1, "the loss")
+    assert visible(node, "t", stable=4) == [b"committed"]

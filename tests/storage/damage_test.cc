@@ -146,8 +146,12 @@ TEST_CASE("a zeroed page anywhere in a live WAL costs what lay in it") {
   CHECK(tried >= 3);
 }
 
-TEST_CASE(
-    "a live WAL that was cut short, or is missing, costs its end, and no offset comes again") {
+TEST_CASE("a live WAL that was cut short, or is missing, can be put back, or costs only its end") {
+  const auto accept_loss = [](const std::string& work) {
+    CHECK(
+        open_or_fail({.directory = work, .accept_data_loss = true, .generation_bytes = kGeneration})
+            ->close());
+  };
   const Killed shard;
   std::size_t tried = 0;
   for (const std::string& wal : files_in(shard.killed() + "/db", ".log")) {
@@ -161,14 +165,23 @@ TEST_CASE(
       CAPTURE(left);
       const std::string work = shard.fresh();
       std::filesystem::resize_file(moved_to(wal, shard.killed(), work), left);
+      CHECK(outcome_of(work) == Outcome::kRefused);
+      accept_loss(work);
       Offset lost = 0;
       CHECK(storage::test::outcome_of(work, Killed::kExpected, &lost) == Outcome::kNamed);
       CHECK(lost <= (size - left) / kPayload + 2);
       ++tried;
     }
-    const std::string work = shard.fresh();
-    std::filesystem::remove(moved_to(wal, shard.killed(), work));
-    CHECK(outcome_of(work) == Outcome::kNamed);
+    for (const bool is_put_back : {false, true}) {
+      const std::string work = shard.fresh();
+      std::filesystem::remove(moved_to(wal, shard.killed(), work));
+      CHECK(outcome_of(work) == Outcome::kRefused);
+      if (is_put_back)
+        std::filesystem::copy_file(wal, moved_to(wal, shard.killed(), work));
+      else
+        accept_loss(work);
+      CHECK(outcome_of(work) == (is_put_back ? Outcome::kWhole : Outcome::kNamed));
+    }
   }
   CHECK(tried >= 5);
 }

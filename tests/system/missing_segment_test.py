@@ -5,7 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from support.backups import SMALL_CHUNKS, Store, fill
 from support.nodes import Node
+from support.records import fetch
 from support.waiting import wait_for
 
 ORDERS = [f"order-{index:04}" for index in range(1000)]
@@ -74,3 +76,66 @@ def test_only_the_operator_gives_up_a_missing_segment(start_node: Callable[..., 
     wait_for(lambda: lost(node) == len(ORDERS), "the loss")
     node.cli("produce", "orders", stdin="order-later")
     assert consume(node, 1) == ["order-later"]
+
+
+def newest_with_orders(folder: Path) -> Path:
+    return max(path for path in folder.glob("*.log") if b"order-0" in path.read_bytes())
+
+
+@pytest.mark.parametrize("is_running", [False, True])
+@pytest.mark.parametrize("is_empty", [False, True])
+def test_an_incomplete_segment_can_be_completed(start_node: Callable[..., Node], is_empty: bool, is_running: bool) -> None:
+    node = start_node()
+    node.create_topic("orders", 1)
+    node.cli("produce", "orders", stdin="\n".join(ORDERS))
+    node.stop()
+    if is_running:
+        node.start()
+    segment = newest_with_orders(node.data / "segments")
+    content = segment.read_bytes()
+    segment.write_bytes(b"" if is_empty else content[: content.index(b"order-0500")])
+    if is_running:
+        fetch(node, "orders", len(ORDERS) - 1)
+        wait_for(lambda: "has become shorter" in node.log(), "storage to stop")
+        node.kill()
+    node.start()
+    wait_for(lambda: f"{segment} is incomplete" in node.log(), "the name of the file in the log")
+    node.stop()
+    segment.write_bytes(content)
+    node.start()
+    wait_for(lambda: node.try_cli("read", "orders").stdout.split() == ORDERS, "all messages")
+    assert lost(node) == 0
+
+
+def test_a_single_node_starts_after_its_live_wal_was_given_up(start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    node.create_topic("orders", 1)
+    node.stop()
+    node.start()
+    node.cli("produce", "orders", stdin="\n".join(ORDERS))
+    node.kill()
+    newest_with_orders(node.data / "db").unlink()
+    options, node.options = node.options, [*node.options, "--accept-data-loss"]
+    node.start()
+    wait_for(lambda: lost(node) == len(ORDERS), "the loss")
+    node.stop()
+    node.options = options
+    node.start()
+    node.cli("produce", "orders", stdin="order-later")
+    assert consume(node, 1) == ["order-later"]
+
+
+def test_backups_that_wait_for_a_segment_do_not_fill_the_store(start_node: Callable[..., Node], tmp_path: Path) -> None:
+    node, store = start_node(), Store(tmp_path)
+    node.create_topic("orders", 1)
+    fill(node, "orders", 14)
+    node.stop()
+    node.start()
+    node.cli("produce", "orders", stdin="\n".join(ORDERS))
+    node.stop()
+    newest_with_orders(node.data / "segments").unlink()
+    node.options = [*node.options, *store.options, *SMALL_CHUNKS]
+    node.start()
+    for _ in range(2):
+        assert node.try_cli("backup", "create").returncode != 0
+    assert store.objects("chunks") == []

@@ -100,10 +100,11 @@ Status check_old_copy(const Image& image, const NodeRecord& known,
     if (auto status = check_replacement(image, known); !status) return status;
   }
   if (!outdated || command.peer_port == 0 || command.new_peer) return {};
-  return would_lose_data(known.id,
-                         "the data directory of node " + std::to_string(known.id) +
-                             " is older than that node's last start",
-                         "Stop the node, run andyx-server metadata rejoin, and start it again.");
+  return would_lose_data(
+      known.id,
+      "the data directory of node " + std::to_string(known.id) +
+          " is older than that node's last start",
+      "Stop the node, run andyx-server metadata rejoin, and start it again. If it is the only node, start it once with --accept-data-loss instead.");
 }
 
 Status check_node(const Image& image, const RegisterNodeCommand& command) {

@@ -58,6 +58,14 @@ void list_aborted(const AbortedTransactions& aborted, const std::vector<SharedBy
   }
 }
 
+// A lost range can have had an abort marker. The consumer would then also discard that producer's
+// committed batches, up to the end of the response.
+void end_at_lost_range(std::vector<SharedBytes>& batches) {
+  const auto lost = std::ranges::find_if(
+      batches, [](const SharedBytes& stored) { return batch::read_header(stored.span())->lost(); });
+  if (lost != batches.end()) batches.erase(lost + 1, batches.end());
+}
+
 // The offset at which a connection was last redirected, by topic and partition. If the client
 // returns with that offset, the follower could not serve it, so the main does.
 using LastRedirects = std::map<std::pair<TopicId, std::int32_t>, std::int64_t>;
@@ -311,6 +319,7 @@ void FetchCall::finish(PollResult polled) {
     const std::size_t room = std::min(polled.max_bytes - std::min(polled.max_bytes, bytes),
                                       byte_limit(entry->wanted.partition_max_bytes));
     TopicCounts& counts = loop.topic_counters().of(topic);
+    if (!partition.aborted.empty()) end_at_lost_range(partition.batches);
     const TrafficCounts sent = select(partition.batches, room, bytes == 0, counts.fetched);
     if (!partition.aborted.empty())
       list_aborted(AbortedTransactions(std::move(partition.aborted)), partition.batches, result);
