@@ -64,8 +64,8 @@ class PasswordCheck : public std::enable_shared_from_this<PasswordCheck> {
     if (session == nullptr || !client_key) {
       // A client that did not get an immediate response has learned that its password is not in
       // the cache. This is a guess, and is throttled like one.
-      broker_of(loop_).sessions().failed_attempts.failed(host_ + ' ' + name_,
-                                                         loop_.net_loop().now_ms());
+      broker_of(loop_).loop_sessions().failed_attempts.failed(host_ + ' ' + name_,
+                                                              loop_.net_loop().now_ms());
       if (session != nullptr) done_(std::unexpected(client_key.error()));
       return;
     }

@@ -44,7 +44,7 @@ ClientConnection::ClientConnection(NativeDoor& door, std::uint64_t id,
       connection_(std::make_unique<link::FrameConnection>(std::move(connection), *this,
                                                           limits::kMaxRequestBytesBeforeHello)),
       pushed_(std::make_shared<PushedFrames>(door, id)),
-      session_(broker_of(loop_).sessions(), id, connection_->peer(), pushed_),
+      session_(broker_of(loop_).loop_sessions(), id, connection_->peer(), pushed_),
       memory_(session_, *this),
       opened_ms_(loop_.net_loop().now_ms()) {}
 

@@ -22,29 +22,6 @@ constexpr std::uint64_t kShortTickMs = 20;
 constexpr TimeUs kClockJumpUs = 100'000;         // of the wall clock against the steady one
 constexpr std::size_t kBackgroundReads = 1'000;  // of retention, in a second
 
-// A read can lose a race against the storage's background work, and the next one usually wins.
-Result<std::shared_ptr<Partition>> open_with_retries(LoopReplicas& owner, LoopSubscriptions& shared,
-                                                     const Image& image,
-                                                     const std::shared_ptr<const Topic>& topic,
-                                                     const PartitionRecord& record) {
-  constexpr int kOpenAttempts = 3;
-  for (int attempt = 1;; ++attempt) {
-    auto opened = Partition::open(owner, shared, topic, record, replication_record(image, record));
-    if (opened || opened.error().code != ErrorCode::kOverloaded || attempt == kOpenAttempts)
-      return opened;
-  }
-}
-
-void retry_unopened(CoreLoop& loop, const LoopReplicas& replicas) {
-  std::vector<PartitionRef> refs;
-  for (const auto& [id, why] : replicas.unopened()) {
-    if (!why.is_retried) continue;
-    if (const auto* ref = loop.image().loads.replicas_of(loop.node().config.node_id).find(id))
-      refs.push_back(*ref);
-  }
-  for (const PartitionRef& ref : refs) loop.reopen(ref.topic, ref.index);
-}
-
 }  // namespace
 
 BrokerLoop::BrokerLoop(Node& node, std::uint32_t index, std::unique_ptr<net::Loop> loop)
@@ -146,7 +123,7 @@ void BrokerLoop::every_second() {
   watch_clock();
   load_.sample();
   topic_counters_.drop_deleted(*image_);
-  if (!draining_) retry_unopened(*this, *this);
+  if (!draining_) retry_unopened();
   healing_.look();
   start_group_coordinators();
   upkeep_.every_second();
@@ -246,7 +223,7 @@ void BrokerLoop::for_each_session(Visit visit) {
 }
 
 void BrokerLoop::check_access() {
-  if (of_sessions_.access.image_moved(*image_))
+  if (loop_sessions_.access.image_moved(*image_))
     for_each_session([](Session& session) { session.access_changed(); });
 }
 
@@ -262,7 +239,7 @@ void BrokerLoop::upgrade_storage_format() {
 Status BrokerLoop::open_partitions(std::shared_ptr<const Image> image) {
   image_ = std::move(image);
   upgrade_storage_format();
-  of_sessions_.access.image_moved(*image_);
+  loop_sessions_.access.image_moved(*image_);
   if (links_) links_->image_moved(*image_);
   for (auto topic = image_->topics.begin(); topic != image_->topics.end(); ++topic) {
     for (const PartitionRecord& record : topic->partitions()) {
@@ -295,6 +272,27 @@ Status BrokerLoop::free_leftover(const PartitionRecord& record) {
   return {};
 }
 
+// A read can lose a race against the storage's background work, and the next one usually wins.
+Result<std::shared_ptr<Partition>> BrokerLoop::open_with_retries(
+    const std::shared_ptr<const Topic>& topic, const PartitionRecord& record) {
+  constexpr int kOpenAttempts = 3;
+  for (int attempt = 1;; ++attempt) {
+    auto opened =
+        Partition::open(*this, subscriptions_, topic, record, replication_record(*image_, record));
+    if (opened || opened.error().code != ErrorCode::kOverloaded || attempt == kOpenAttempts)
+      return opened;
+  }
+}
+
+void BrokerLoop::retry_unopened() {
+  std::vector<PartitionRef> refs;
+  for (const auto& [id, why] : unopened_) {
+    if (!why.is_retried) continue;
+    if (const auto* ref = image().loads.replicas_of(node_id()).find(id)) refs.push_back(*ref);
+  }
+  for (const PartitionRef& ref : refs) reopen(ref.topic, ref.index);
+}
+
 bool BrokerLoop::open_partition(const std::shared_ptr<const Topic>& topic,
                                 const PartitionRecord& record) {
   if (const Status placed = disks_.claim(topic->id, record); !placed) {
@@ -305,8 +303,7 @@ bool BrokerLoop::open_partition(const std::shared_ptr<const Topic>& topic,
   if (restores_.delays(topic, record)) return true;
   const Status claimed =
       claim_logs(*node_.shard, disks_.cursor_writes(record.partition_id), *image_, *topic, record);
-  auto partition = claimed ? open_with_retries(*this, subscriptions_, *image_, topic, record)
-                           : std::unexpected(claimed.error());
+  auto partition = claimed ? open_with_retries(topic, record) : std::unexpected(claimed.error());
   if (!partition && (partition.error().code == ErrorCode::kOverloaded ||
                      partition.error().code == ErrorCode::kDiskFull)) {
     Unopened& why = unopened_[record.partition_id];

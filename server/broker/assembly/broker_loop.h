@@ -1,5 +1,5 @@
 // An event loop with its listeners, its partitions and the services of all layers. It constructs
-// these from the lowest layer up, implements the interfaces through which they reach higher ones,
+// these in order, implements the interfaces through which they reach higher ones,
 // and passes on each new image, the ticks and the shutdown.
 //
 // Life: made by Server, run() on its own thread; drain() then stop(). Every call on its thread
@@ -63,7 +63,7 @@ class BrokerLoop final : public CoreLoop,
     });
   }
 
-  LoopSessions& sessions() { return of_sessions_; }
+  LoopSessions& loop_sessions() { return loop_sessions_; }
   LoopReplication& replication() { return replication_; }
   Coordinators& coordinators() { return subscriptions_.coordinators; }
   RateLimits& rate_limits() { return subscriptions_.rate_limits; }
@@ -130,10 +130,13 @@ class BrokerLoop final : public CoreLoop,
   template <typename Visit>
   void for_each_session(Visit visit);
   Status free_leftover(const PartitionRecord& record);
+  Result<std::shared_ptr<Partition>> open_with_retries(const std::shared_ptr<const Topic>& topic,
+                                                       const PartitionRecord& record);
+  void retry_unopened();
   // False: it is one of unopened().
   bool open_partition(const std::shared_ptr<const Topic>& topic, const PartitionRecord& record);
 
-  LoopSessions of_sessions_{*this, *this, Access(node_.config.access)};
+  LoopSessions loop_sessions_{*this, *this, Access(node_.config.access)};
   LoopDisks disks_{*this, *this};
   Healing healing_{*this, disks_, *this};
   LoopReplication replication_{*this, disks_, healing_, *this};

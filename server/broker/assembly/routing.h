@@ -1,7 +1,6 @@
 // From a request to the loop that owns what it is about, and back.
 #pragma once
 
-#include <atomic>
 #include <functional>
 #include <memory>
 #include <string_view>
@@ -10,7 +9,6 @@
 #include "server/broker/assembly/broker_loop.h"
 #include "server/broker/loop/across_loops.h"
 #include "server/broker/replica/partition.h"
-#include "server/runtime/done.h"
 
 namespace andyx::server {
 

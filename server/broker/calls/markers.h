@@ -5,7 +5,6 @@
 
 #include "server/broker/loop/core_loop.h"
 #include "server/core/transaction/transaction_frames.h"
-#include "server/runtime/done.h"
 
 namespace andyx::server {
 

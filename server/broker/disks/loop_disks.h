@@ -120,6 +120,7 @@ class LoopDisks {
   std::set<PartitionId> on_full_disks_;
 };
 
+// Lets the threads that move replicas find the disks of a loop.
 using DisksOfLoop = LoopDisks& (*)(CoreLoop&);
 
 }  // namespace andyx::server

@@ -29,7 +29,7 @@ std::uint64_t age_ms_of(TimeUs stored_us) {
 void read_age(PartitionLog& partition, Offset offset, Offset next, int reads_left,
               std::function<void(std::uint64_t)> found) {
   const auto key = append_time_key(partition, offset);
-  const AppendTimes& known = partition.shared().append_times;
+  const AppendTimes& known = partition.loop_logs().append_times;
   if (const auto time = known.find(key); time != known.end()) return found(age_ms_of(time->second));
   auto report = [&partition, key, offset, reads_left,
                  is_cached = partition.reader().cached(offset) != nullptr,
@@ -44,7 +44,7 @@ void read_age(PartitionLog& partition, Offset offset, Offset next, int reads_lef
     if (header->records() == 0 && reads_left > 0 &&
         header->end_offset() < partition.core().committed_offset())
       return read_age(partition, offset, header->end_offset(), reads_left - 1, std::move(found));
-    AppendTimes& times = partition.shared().append_times;
+    AppendTimes& times = partition.loop_logs().append_times;
     if (times.size() >= kMaxAppendTimes) times.clear();
     // An open transaction may still be aborted.
     if (!is_cached && header->base_offset < partition.core().stable_offset())
@@ -91,7 +91,7 @@ std::string_view group_state(PartitionLog& partition, const GroupLag& lag, std::
 
 bool is_age_known(PartitionLog& partition, Offset offset) {
   return partition.reader().cached(offset) != nullptr ||
-         partition.shared().append_times.contains(append_time_key(partition, offset));
+         partition.loop_logs().append_times.contains(append_time_key(partition, offset));
 }
 
 void find_age(PartitionLog& partition, Offset offset, std::function<void(std::uint64_t)> found) {

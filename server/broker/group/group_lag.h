@@ -5,10 +5,8 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string_view>
-#include <tuple>
 
 #include "protocol/base/ids.h"
 

@@ -80,7 +80,7 @@ void ClientReads::wait_for_messages(Reading reading) {
   }
   reading.heal_until_ms = 0;
   parked_.push_back(std::move(reading));
-  partition_.shared().parked.insert(partition_.id());
+  partition_.loop_logs().parked.insert(partition_.id());
 }
 
 void ClientReads::read_failed(Reading reading, Error error) {
@@ -175,7 +175,7 @@ void ClientReads::expire(std::uint64_t now_ms) {
   for (Reading& parked :
        take_parked([now_ms](const Reading& one) { return one.request.deadline_ms <= now_ms; }))
     give({}, parked.request.offset, std::move(parked.done));
-  if (!parked_.empty()) partition_.shared().parked.insert(partition_.id());
+  if (!parked_.empty()) partition_.loop_logs().parked.insert(partition_.id());
 }
 
 void ClientReads::stable_offset_moved() {

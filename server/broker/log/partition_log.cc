@@ -10,7 +10,7 @@ namespace andyx::server {
 
 PartitionLog::PartitionLog(LoopLogs& shared, std::shared_ptr<const Topic> topic,
                            const PartitionRecord& record, PartitionCore core)
-    : shared_(shared),
+    : loop_logs_(shared),
       loop_(shared.replication.loop),
       id_(record.partition_id),
       topic_id_(topic->id),
@@ -68,7 +68,7 @@ void PartitionLog::read_ahead(Offset from, std::size_t max_bytes,
 }
 
 void PartitionLog::watch() {
-  if (!std::exchange(watched_, true)) shared_.watched.push_back(id_);
+  if (!std::exchange(watched_, true)) loop_logs_.watched.push_back(id_);
 }
 
 Error PartitionLog::not_main() const {

@@ -41,10 +41,10 @@ class PartitionLog : public std::enable_shared_from_this<PartitionLog>,
                      protected ReplicatedLog::Owner {
  public:
   CoreLoop& loop() const { return loop_; }
-  LoopLogs& shared() const { return shared_; }
-  LoopDisks& disks() const { return shared_.replication.disks; }
-  Repairs& repairs() const { return shared_.replication.repairs; }
-  MainProofs& main_proofs() const { return shared_.main_proofs; }
+  LoopLogs& loop_logs() const { return loop_logs_; }
+  LoopDisks& disks() const { return loop_logs_.replication.disks; }
+  Repairs& repairs() const { return loop_logs_.replication.repairs; }
+  MainProofs& main_proofs() const { return loop_logs_.main_proofs; }
   WriteQueue& writes() const { return disks().writes(id_); }
   WriteQueue& cursor_writes() const { return disks().cursor_writes(id_); }
 
@@ -120,7 +120,7 @@ class PartitionLog : public std::enable_shared_from_this<PartitionLog>,
                PartitionCore core);
   ~PartitionLog() = default;
 
-  LoopLogs& shared_;
+  LoopLogs& loop_logs_;
   CoreLoop& loop_;
   PartitionId id_;
   TopicId topic_id_;

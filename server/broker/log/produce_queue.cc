@@ -286,7 +286,7 @@ void ProduceQueue::answer(std::uint64_t token, ErrorCode error) {
 void ProduceQueue::hand_over(Waiter waiter) {
   const Offset end = waiter.produced.end_offset;
   const Appended appended = acknowledgement(waiter);
-  partition_.shared().replication.hand_overs.add(
+  partition_.loop_logs().replication.hand_overs.add(
       {partition_.topic_id(), partition_.index(), log_.copy().epochs.last_epoch()}, end,
       [waiter = std::move(waiter), appended,
        where = partition_.describe()](bool committed) mutable {

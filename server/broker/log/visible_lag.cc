@@ -38,7 +38,7 @@ void scan_hidden(PartitionLog& partition, Offset from, int reads_left,
   const Offset next =
       reader.hidden().next_unscanned(std::max(from, partition.location().local_start()));
   if (reads_left == 0 || next >= reader.stable_offset() || !partition.serving()) return done();
-  int& scans = partition.shared().hidden_scans;
+  int& scans = partition.loop_logs().hidden_scans;
   if (scans >= kMaxHiddenScansPerLoop && reader.cached(next) == nullptr) return done();
   ++scans;
   reader.peek(next, kHiddenScanBytes,

@@ -38,6 +38,7 @@ class OnLastRelease {
 };
 
 // Returns a token. When its last copy is dropped, `done` gets the first error, on `here`.
+// Any thread.
 inline std::shared_ptr<FirstError> join_outcomes(CoreLoop& here, StatusDone done) {
   const auto outcome = std::make_shared<FirstError>();
   const auto all =

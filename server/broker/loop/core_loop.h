@@ -80,6 +80,7 @@ class CoreLoop {
  protected:
   CoreLoop(Node& node, std::uint32_t index, std::unique_ptr<net::Loop> loop);
 
+  // These outlive the services, so BrokerLoop first drops the links and callbacks that use those.
   Node& node_;
   std::uint32_t index_;
   std::unique_ptr<net::Loop> loop_;

@@ -101,8 +101,8 @@ struct Node {
   Introductions* introductions = nullptr;     // any thread; null: probes are not answered
   // Connections of a loop to other nodes; empty: there are none. On that loop's thread.
   std::function<std::unique_ptr<NodeLinks>(net::Loop&, NodeLinks::Events&)> make_links;
-  std::shared_ptr<GroupPositions> group_positions;
-  std::shared_ptr<ActivityRecorder> activity;  // null: no history is recorded
+  std::shared_ptr<GroupPositions> group_positions;  // created with the first loop
+  std::shared_ptr<ActivityRecorder> activity;       // null: no history is recorded
   std::vector<std::unique_ptr<CoreLoop>> loops;
 
   // Of native requests by their bodies, for metrics; set by that way in.

@@ -10,7 +10,6 @@
 #include "server/broker/log/dedup_recover.h"
 #include "server/broker/log/due_rows.h"
 #include "server/broker/log/partition_rows.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/loop/replication_control.h"
 #include "server/broker/replica/mirror_queue.h"
@@ -468,7 +467,7 @@ bool Partition::taken_over() {
     take_over_ = std::make_shared<TakeOver>(loop_, log_, id_, record_.main_epoch, others, [this] {
       if (take_over_) settle_role();
     });
-    take_over_->begin(shared_.replication.former_mains);
+    take_over_->begin(loop_logs_.replication.former_mains);
   }
   return take_over_->finished();
 }
@@ -621,7 +620,8 @@ std::vector<std::uint8_t> Partition::state_below(Offset start) {
 // The note makes an interrupted cut whole at the next start: rows of delayed messages go with them.
 std::optional<ReplicatedLog::CutWork> Partition::cut_work(const CutLog& cut, ByteSpan state,
                                                           const RemoteRange& remote) {
-  // A snapshot of the old log must not be stored after the truncation has checked the rows.
+  // A snapshot of the old log must not be stored after the truncation has checked the rows. The
+  // rows of a deleted partition no longer matter.
   if (!deleted_ && (producer_snapshot_.writing() || tier_.writing())) return std::nullopt;
   compaction_.cancel();
   discards_.truncating(cut);
@@ -683,7 +683,7 @@ void Partition::close_removed() {
   // The controller can remove a former main before its successor has copied the end of its log.
   if (!offline_ && discards_.has_uncommitted_acks()) {
     write_begins();  // postpones the deletion
-    shared_.replication.hand_overs.keep_until_taken_over(
+    loop_logs_.replication.hand_overs.keep_until_taken_over(
         {topic_id_, index_, log_.copy().epochs.last_epoch()}, log_.copy().end,
         [self = self()] { self->write_ended(); });
   }

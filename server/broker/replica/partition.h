@@ -1,8 +1,8 @@
-// A copy of a partition on its loop: the shell around PartitionCore. As main it patches and stores
-// batches, answers producers and readers, and holds the tail cache and the subscriptions' shells;
-// as replica it stores what the main sends and keeps what is derived from it ready for the day that
-// it becomes main. Which of them it is comes from the image; the cores under the two logs
-// (messages, internal) do it, and here is what has to happen around them.
+// A replica of a partition on its loop. It adds the remaining features to the log and the
+// subscriptions of its base classes, and passes each event to those that it concerns. As the main,
+// it patches and stores batches. As a follower, it stores what the main sends, and keeps the
+// derived state ready for an election. The image decides the role, and the cores under the two logs
+// (messages, internal) carry it out.
 //
 // Thread: its loop. Life: shared, because writes and reads under way keep it; closed when its topic
 // is deleted, or the copy is taken from this node.
@@ -154,7 +154,7 @@ class Partition final : public SubscribedLog, private CompactionLimits {
 
   LoopReplicas& owner_;
   std::shared_ptr<TakeOver> take_over_;  // before it leads
-  SoleCopy sole_copy_{shared_.replication, id_};
+  SoleCopy sole_copy_{loop_logs_.replication, id_};
   std::vector<NodeId> redirected_to_;  // in this epoch
   std::unique_ptr<MirrorQueue> mirror_queue_;
   std::unique_ptr<PartitionKeys> keys_;

@@ -5,7 +5,6 @@
 
 #include "frame_generated.h"
 #include "server/broker/calls/over_mains.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/replication/replicated_log.h"
 #include "server/core/metadata/partition_replication.h"
 

@@ -4,7 +4,6 @@
 #include <cassert>
 
 #include "protocol/base/try.h"
-#include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/source/log_source.h"
 #include "server/core/partition/state_keys.h"

@@ -73,6 +73,7 @@ void Coordinators::topic_changed(TopicId topic, const Topic* present) {
     if (why) coordinator.detach_all(*why);
     return why.has_value();
   });
+  if (present == nullptr) return;
   for (const auto& [id, coordinator] : coordinators_) {
     if (coordinator->topic() == topic)
       coordinator->grow(static_cast<std::uint32_t>(present->partitions().size()));

@@ -73,7 +73,7 @@ CursorLog::CursorLog(CoreLoop& loop, SubscribedLog& partition, PartitionId id)
       partition_(partition),
       id_(id),
       // It follows the messages' log: who joins there is to join here at once.
-      log_(partition.shared().replication, *this, id, true, MainOptions{.join_after_ms = 0}) {}
+      log_(partition.loop_logs().replication, *this, id, true, MainOptions{.join_after_ms = 0}) {}
 
 Status CursorLog::recover(bool load) {
   auto& shard = *loop_.node().shard;
@@ -382,8 +382,8 @@ void CursorLog::gather(Round& round) {
 // A log holds up to two intervals, so a node's logs together hold about half a generation.
 std::size_t CursorLog::snapshot_interval_bytes() const {
   const Config& config = loop_.node().config;
-  const std::size_t logs =
-      std::max<std::size_t>(partition_.of_loop().replicas.replica_count() * config.cores, 1);
+  const std::size_t logs = std::max<std::size_t>(
+      partition_.loop_subscriptions().replicas.replica_count() * config.cores, 1);
   const std::size_t share = config.generation_bytes / 4 / logs;
   return std::max(std::clamp(share, kMinCursorShareBytes, kMaxCursorShareBytes),
                   4 * snapshot_bytes_);

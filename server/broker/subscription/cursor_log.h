@@ -174,7 +174,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   void pulls_failing(bool) override {}
   std::optional<ReplicatedLog::CutWork> cut_work(const CutLog&, ByteSpan,
                                                  const RemoteRange&) override {
-    return ReplicatedLog::CutWork{};
+    return ReplicatedLog::CutWork{};  // It has no work, and does not wait.
   }
 
   CoreLoop& loop_;

@@ -8,7 +8,8 @@ namespace andyx::server {
 
 SubscribedLog::SubscribedLog(LoopSubscriptions& shared, std::shared_ptr<const Topic> topic,
                              const PartitionRecord& record, PartitionCore core)
-    : PartitionLog(shared.logs, std::move(topic), record, std::move(core)), of_loop_(shared) {}
+    : PartitionLog(shared.logs, std::move(topic), record, std::move(core)),
+      loop_subscriptions_(shared) {}
 
 SubscribedLog::~SubscribedLog() = default;
 

@@ -36,7 +36,7 @@ struct LoopSubscriptions {
 
 class SubscribedLog : public PartitionLog {
  public:
-  LoopSubscriptions& of_loop() const { return of_loop_; }
+  LoopSubscriptions& loop_subscriptions() const { return loop_subscriptions_; }
   PartitionSubscriptions& subscriptions() { return subscriptions_; }
   CursorLog& cursor_log() { return cursor_log_; }
   const CursorLog& cursor_log() const { return cursor_log_; }
@@ -60,7 +60,7 @@ class SubscribedLog : public PartitionLog {
                 const PartitionRecord& record, PartitionCore core);
   ~SubscribedLog();
 
-  LoopSubscriptions& of_loop_;
+  LoopSubscriptions& loop_subscriptions_;
   CursorLog cursor_log_{loop_, *this, id_};
   PartitionSubscriptions subscriptions_{*this};
   DueIndex due_{loop_, *this, core_.end_offset()};

@@ -20,7 +20,8 @@ void Subscription::check_idleness(std::uint64_t not_before_ms) {
   CoreLoop& loop = partition_.loop();
   const std::uint64_t now_ms = loop.net_loop().now_ms();
   const std::uint32_t idle_ms = record_->delivery.delete_after_idle_ms;
-  if (const Coordinator* coordinator = partition_.of_loop().coordinators.find(record_->id))
+  if (const Coordinator* coordinator =
+          partition_.loop_subscriptions().coordinators.find(record_->id))
     not_before_ms = std::max(not_before_ms, coordinator->last_used_ms() + idle_ms);
   // Consumers cannot attach while the partition lacks replicas or its controller.
   if (loop.draining() || !partition_.cursor_log().may_confirm() ||

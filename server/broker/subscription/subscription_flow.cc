@@ -27,7 +27,7 @@ std::optional<TimeUs> Subscription::next_pause_check_us(Now present) const {
 // Returns a text of blocked_reason.h, which is empty unless the rate limit delays a message.
 std::string_view Subscription::blocked_by_rate() const {
   if (!flow_.waits || streams_.empty()) return {};
-  return partition_.of_loop().rate_limits.is_reduced(record_->id)
+  return partition_.loop_subscriptions().rate_limits.is_reduced(record_->id)
              ? "the rate limit is reduced, because a node is unreachable"
              : "the rate limit is reached";
 }
@@ -38,7 +38,7 @@ bool Subscription::limit_to_rate(const SubscriptionCore::Want& want,
                                  SubscriptionCore::Batch& batch) {
   constexpr std::size_t kPartitionsKeepingBatches = 8;
   if (flow_.waits) return false;
-  RateLimits& rates = partition_.of_loop().rate_limits;
+  RateLimits& rates = partition_.loop_subscriptions().rate_limits;
   std::uint64_t messages = rates.available(partition_.topic_id(), *record_);
   if (messages == 0) {
     flow_.waits = true;
@@ -57,7 +57,7 @@ bool Subscription::limit_to_rate(const SubscriptionCore::Want& want,
 void Subscription::spend_rate(std::uint64_t messages) {
   if (messages == 0) return;
   flow_.has_turn = false;
-  partition_.of_loop().rate_limits.spend(record_->id, messages);
+  partition_.loop_subscriptions().rate_limits.spend(record_->id, messages);
 }
 
 bool Subscription::take_rate_turn() {
@@ -69,7 +69,7 @@ bool Subscription::take_rate_turn() {
 }
 
 void Subscription::leave_rate_line() {
-  if (flow_.waits) partition_.of_loop().rate_limits.leave(record_->id, partition_.id());
+  if (flow_.waits) partition_.loop_subscriptions().rate_limits.leave(record_->id, partition_.id());
   flow_.waits = flow_.keeps_batch = false;
 }
 

@@ -1,9 +1,6 @@
 #include "server/broker/subscription/subscription_start.h"
 
-#include <algorithm>
-
 #include "frame_generated.h"
-#include "protocol/base/try_done.h"
 #include "server/broker/calls/ask_mains.h"
 #include "server/broker/loop/across_loops.h"
 

@@ -1,6 +1,5 @@
 // What a subscription needs of its partitions, here and on other nodes: the start position from the
-// wire, the place that coordinates, waiting until every partition has fixed its start, and taking a
-// partition from its consumer.
+// wire, the place that coordinates, and waiting until every partition has fixed its start.
 #pragma once
 
 #include <string_view>

@@ -6,13 +6,10 @@
 
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
-#include <utility>
 #include "server/broker/log/partition_log.h"
 #include "server/core/backup/manifest.h"
-#include "server/runtime/done.h"
 
 namespace andyx::server {
 

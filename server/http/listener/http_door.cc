@@ -48,7 +48,7 @@ HttpConnection::HttpConnection(HttpDoor& door, std::uint64_t id,
                                std::unique_ptr<net::Connection> connection)
     : door_(door),
       connection_(std::move(connection)),
-      session_(broker_of(door.loop()).sessions(), id, connection_->peer(),
+      session_(broker_of(door.loop()).loop_sessions(), id, connection_->peer(),
                std::make_shared<HttpEvents>(door, id)) {
   connection_->set_handler(this);
   session_.usage().exempt_from_connection_quota();

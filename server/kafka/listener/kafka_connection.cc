@@ -74,7 +74,7 @@ KafkaConnection::KafkaConnection(KafkaDoor& door, std::uint64_t id,
                   loop_.node().config.access.required ? limits::kMaxRequestBytesBeforeProof
                                                       : max_request_bytes(loop_.node()),
                   frame::Framing::kKafka),
-      session_(broker_of(loop_).sessions(), id, connection_.peer(),
+      session_(broker_of(loop_).loop_sessions(), id, connection_.peer(),
                std::make_shared<KafkaSessionEvents>(door, id)),
       memory_(session_, *this),
       link_(new ClientLink{.loop = loop_,

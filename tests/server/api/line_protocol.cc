@@ -76,7 +76,7 @@ class LineConnection final : public net::ConnectionHandler {
       : door_(door),
         connection_(std::move(connection)),
         events_(std::make_shared<LineEvents>(door, id)),
-        session_(broker_of(door.loop()).sessions(), id, connection_->peer(), events_) {
+        session_(broker_of(door.loop()).loop_sessions(), id, connection_->peer(), events_) {
     connection_->set_handler(this);
   }
 

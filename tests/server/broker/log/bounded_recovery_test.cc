@@ -54,7 +54,7 @@ struct CrashingNode {
   }
   // Waits until nothing is being written, or is about to be.
   void settle() const {
-    BrokerLoop& loop = broker_of(harness->loop());
+    BrokerLoop& loop = harness->loop();
     REQUIRE(andyx::test::wait_until([&] {
       std::promise<bool> idle;
       auto result = idle.get_future();
