@@ -241,7 +241,8 @@ class Relay::Upstream final : public link::FrameHandler {
     const Error told{.code = reason.code,
                      .message = "node " + std::to_string(node_) + " at " + address_.text() + ": " +
                                 reason.message,
-                     .specific_remedy = reason.specific_remedy};
+                     .specific_remedy = reason.specific_remedy,
+                     .cause = reason.cause};
     if (up_)
       relay_.lost(*this, told);
     else

@@ -363,6 +363,11 @@ def minimal() -> Iterator[str]:
         server.shutdown()
 
 
+def test_an_import_names_the_credentials_that_its_source_rejects(node: Node, minimal: str) -> None:
+    result = node.try_cli("schema", "import", "-N", new_namespace(node), "--from", f"http://key:wrong@{minimal}")
+    assert "--from-user" in result.stderr
+
+
 def test_an_import_reports_what_it_cannot_copy(node: Node, minimal: str, tmp_path: Path) -> None:
     namespace, password = new_namespace(node), tmp_path / "password"
     Registry(node, namespace).register("taken", '"string"')

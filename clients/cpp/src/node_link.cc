@@ -187,6 +187,7 @@ void NodeLink::tell(const Fill& fill) {
 ReplyError NodeLink::error_of_open(const Error& reason, bool was_sent) const {
   ReplyError error(Error{ended() ? reason.code : ErrorCode::kConnectionLost, reason.message});
   error.specific_remedy = reason.specific_remedy;
+  error.cause = reason.cause;
   error.stored = was_sent ? Storedness::kMaybeStored : Storedness::kNotStored;
   return error;
 }

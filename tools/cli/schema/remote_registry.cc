@@ -28,8 +28,7 @@ Result<net::UrlWithLogin> parse_address(const std::string& text) {
       address->without_login.find_first_of("@?#") != std::string::npos) {
     return fail(
         ErrorCode::kIo, "--from is not the URL of a registry",
-        "Use http://HOST:PORT or https://HOST:PORT, with an optional path. Pass credentials with --from-user and --from-password-file.",
-        ErrorCause::kExternalSystem);
+        "Use http://HOST:PORT or https://HOST:PORT, with an optional path. Pass credentials with --from-user and --from-password-file.");
   }
   while (address->without_login.ends_with('/')) address->without_login.pop_back();
   return std::move(*address);
@@ -77,7 +76,8 @@ Result<client::RegistryResponse> fetch(net::HttpClient& http, const net::HttpReq
   if (status == 401 || status == 403)
     return fail(
         ErrorCode::kUnauthorized, message,
-        "Pass credentials that may read the source with --from-user and --from-password-file.");
+        "Pass credentials that may read the source with --from-user and --from-password-file.",
+        ErrorCause::kExternalSystem);
   if (status < 400)
     return fail(ErrorCode::kIo, message, "Redirects are not followed, so pass the final URL.");
   if (status == 429 || status >= 502)
