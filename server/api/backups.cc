@@ -94,14 +94,13 @@ void describe_backups(Admitted<Action::kBackupStatus> admitted, Done<BackupState
 
 void restore_topic(Admitted<Action::kBackupRestoreTopic> admitted, std::string topic,
                    std::string new_name, BackupId backup, bool allows_missing_chunks,
-                   bool allows_later_losses, Done<BackupState> done) {
+                   Done<BackupState> done) {
   ask_backup_controller(admitted.loop(),
                         {.step = BackupStep::kRestoreTopic,
                          .backup = backup,
                          .topic = std::move(topic),
                          .new_name = std::move(new_name),
-                         .allows_missing_chunks = allows_missing_chunks,
-                         .allows_later_losses = allows_later_losses},
+                         .allows_missing_chunks = allows_missing_chunks},
                         std::move(done));
 }
 

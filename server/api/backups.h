@@ -18,6 +18,6 @@ void describe_backups(Admitted<Action::kBackupStatus> admitted, Done<BackupState
 // Returns once the topic exists. Its partitions become available as they are filled.
 void restore_topic(Admitted<Action::kBackupRestoreTopic> admitted, std::string topic,
                    std::string new_name, BackupId backup, bool allows_missing_chunks,
-                   bool allows_later_losses, Done<BackupState> done);
+                   Done<BackupState> done);
 
 }  // namespace andyx::server

@@ -131,12 +131,10 @@ Result<BackupResponse> BackupController::restore_topic(const BackupRequest& requ
       plan_topic_restore(store_, *node_.controller->image(), request,
                          [this](const std::string& key) { verifier_.suspect(key); });
   ANDYX_TRY(command);
-  const auto source = sweeper_.pin(command->backup);
+  const auto source = sweeper_.pin(command->restore.backup);
   ANDYX_TRY(source);
-  const bool salvages = (request.allows_missing_chunks || request.allows_later_losses) &&
-                        node_.controller->image()->feature_level >= SalvageTopicCommand::kLevel;
-  const Status created = salvages ? decide(SalvageTopicCommand{*command}) : decide(*command);
-  sweeper_.unpin(command->backup);
+  const Status created = command->unreadable.empty() ? decide(command->restore) : decide(*command);
+  sweeper_.unpin(command->restore.backup);
   ANDYX_TRY(created);
   return BackupResponse{.version = node_.controller->image()->position,
                         .state = {.backups = {*source}}};

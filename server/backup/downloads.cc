@@ -22,11 +22,12 @@ Downloader::Downloader(ObjectStore& plain, DownloadOptions options)
       store_(plain, {.duration = options_.patience,
                      .is_wanted = [this] { return is_wanted(); },
                      .on_retry = [this](const StoreRetry& retry) { show_retry(retry); }}),
-      salvaging_(store_, kManifestFolder, std::bind_front(&Downloader::may_give_up, this)),
+      salvaging_(store_, kManifestFolder, std::bind_front(&Downloader::may_give_up, this),
+                 options_.given_up),
       threads_(kConcurrentDownloads, SIZE_MAX, "andyx-download") {}
 
 ObjectStore& Downloader::store() {
-  if (options_.on_unreadable) return salvaging_;
+  if (options_.on_unreadable || !options_.given_up.empty()) return salvaging_;
   return store_;
 }
 
@@ -35,6 +36,7 @@ bool Downloader::is_wanted() const {
 }
 
 bool Downloader::may_give_up(const std::string& key, const Error& cause) {
+  if (!options_.on_unreadable) return false;
   if (!is_wanted()) return false;  // Its retries were cut short.
   const std::scoped_lock lock(mutex_);
   options_.on_unreadable(

@@ -32,6 +32,7 @@ struct DownloadOptions {
   // If this is set, an object that cannot be read although the store works counts as corrupt. It
   // gets one line for each.
   std::function<void(const std::string&)> on_unreadable{};
+  std::set<std::string> given_up{};  // These objects count as corrupt, even if they can be read.
 };
 
 class Downloader {
@@ -40,6 +41,7 @@ class Downloader {
   Downloader(ObjectStore& plain, DownloadOptions options);
 
   ObjectStore& store();  // retries every call
+  const std::set<std::string>& unreadable() const { return salvaging_.unreadable(); }
   std::size_t memory_bytes() const { return options_.memory_bytes; }
   // Calls `text` only if a line is due.
   void show_progress(const std::function<std::string()>& text);

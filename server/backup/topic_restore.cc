@@ -141,7 +141,7 @@ std::unexpected<Error> incomplete_topic(const std::vector<std::string>& losses) 
 
 }  // namespace
 
-Result<RestoreTopicCommand> plan_topic_restore(ObjectStore& store, const Image& image,
+Result<SalvageTopicCommand> plan_topic_restore(ObjectStore& store, const Image& image,
                                                const BackupRequest& request,
                                                const OnDamagedObject& on_damage) {
   const auto name = TopicName::parse(request.topic), new_name = TopicName::parse(request.new_name);
@@ -166,10 +166,20 @@ Result<RestoreTopicCommand> plan_topic_restore(ObjectStore& store, const Image& 
   ANDYX_TRY(found);
   const auto& [backup, source] = *found;
   auto command = restore_command(image, *new_name, backup.name.id.backup, backup.manifest, *source);
-  if (!command || request.allows_missing_chunks) return command;
-  ANDYX_TRY(find_topic_losses(downloader, backup, *source, on_damage, losses));
-  if (!losses.empty()) return incomplete_topic(losses);
-  return command;
+  ANDYX_TRY(command);
+  const Status checked = find_topic_losses(downloader, backup, *source, on_damage, losses);
+  if (!request.allows_missing_chunks) {
+    ANDYX_TRY(checked);
+    if (!losses.empty()) return incomplete_topic(losses);
+  }
+  constexpr std::size_t kMaxUnreadableObjects = 256;
+  const std::set<std::string>& unreadable = downloader.unreadable();
+  if (unreadable.size() > kMaxUnreadableObjects)
+    return fail(
+        ErrorCode::kObjectStoreUnavailable,
+        fmt::format("more than {} objects of the topic are unreadable", kMaxUnreadableObjects),
+        "Check the object store and its permissions.");
+  return SalvageTopicCommand{{unreadable.begin(), unreadable.end()}, std::move(*command)};
 }
 
 TopicRestorer::TopicRestorer(RemoteStorage& remote, storage::StorageShard& shard)
@@ -219,13 +229,8 @@ Status TopicRestorer::restore(const Waiting& waiting) {
                                           {{"topic", topic.name.path()}, {"error", line}});
                                 show(line);
                               },
-                          .on_progress = show};
-  if (source.salvages) {
-    options.on_unreadable = [&](const std::string& line) {
-      log::error("the restore of a topic gives up an object",
-                 {{"topic", topic.name.path()}, {"error", line}});
-    };
-  }
+                          .on_progress = show,
+                          .given_up = source.unreadable};
   Downloader downloader(*remote_.store, std::move(options));
   const auto backups = list_backups(downloader.store());
   ANDYX_TRY(backups);

@@ -21,7 +21,7 @@ using OnDamagedObject = std::function<void(const std::string& key)>;
 // Finds the topic in the requested backup, or in the newest consistent one that has it. Fails with
 // kDataLoss and a list of the losses if objects are damaged, unless the request allows that.
 // Blocks.
-Result<RestoreTopicCommand> plan_topic_restore(ObjectStore& store, const Image& image,
+Result<SalvageTopicCommand> plan_topic_restore(ObjectStore& store, const Image& image,
                                                const BackupRequest& request,
                                                const OnDamagedObject& on_damage);
 

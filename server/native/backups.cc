@@ -37,8 +37,7 @@ void handle(Admitted<Action::kBackupRestoreTopic> admitted,
             const protocol::BackupRestoreTopic& body, Reply reply) {
   restore_topic(std::move(admitted), std::string(field_text(body.topic())),
                 std::string(field_text(body.new_name())), body.backup(),
-                body.allow_missing_chunks(), body.allow_later_losses(),
-                then_send_backups(std::move(reply)));
+                body.allow_missing_chunks(), then_send_backups(std::move(reply)));
 }
 
 }  // namespace andyx::server

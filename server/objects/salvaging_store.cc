@@ -6,9 +6,21 @@
 #include "protocol/base/limits.h"
 
 namespace andyx::server {
+namespace {
+
+SharedBytes zeros_for(std::optional<ByteRange> range) {
+  // A range can reach far beyond the end of its object.
+  auto zeros =
+      SharedBytes::allocate(range ? std::min<std::uint64_t>(range->bytes, 8 * limits::kMiB) : 1);
+  std::memset(zeros.mutable_data(), 0, zeros.size());
+  return zeros;
+}
+
+}  // namespace
 
 Result<std::optional<SharedBytes>> SalvagingStore::get(const std::string& key,
                                                        std::optional<ByteRange> range) {
+  if (given_up_.contains(key)) return zeros_for(range);
   std::unique_lock lock(mutex_);
   // The other parts of an unreadable object are tried too, but without another long wait.
   ObjectStore& first = unreadable_.contains(key) ? store_.impatient() : store_;
@@ -25,11 +37,7 @@ Result<std::optional<SharedBytes>> SalvagingStore::get(const std::string& key,
   if (!unreadable_.contains(key) && !may_give_up_(key, read.error())) return read;
   unreadable_.insert(key);
   lock.unlock();
-  // A range can reach far beyond the end of its object.
-  auto zeros =
-      SharedBytes::allocate(range ? std::min<std::uint64_t>(range->bytes, 8 * limits::kMiB) : 1);
-  std::memset(zeros.mutable_data(), 0, zeros.size());
-  return zeros;
+  return zeros_for(range);
 }
 
 bool SalvagingStore::reads_other_than(const std::string& key) {

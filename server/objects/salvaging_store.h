@@ -23,11 +23,16 @@ class SalvagingStore final : public ObjectStore {
   using MayGiveUp = std::function<bool(const std::string& key, const Error& cause)>;
 
   // `store` must outlive this object. If an object is the only one of its kind, one in
-  // `fallback_folder` shows whether the store works.
-  SalvagingStore(ObjectStore& store, std::string fallback_folder, MayGiveUp may_give_up)
+  // `fallback_folder` shows whether the store works. The objects in `given_up` are never read.
+  SalvagingStore(ObjectStore& store, std::string fallback_folder, MayGiveUp may_give_up,
+                 std::set<std::string> given_up = {})
       : store_(store),
         fallback_folder_(std::move(fallback_folder)),
-        may_give_up_(std::move(may_give_up)) {}
+        may_give_up_(std::move(may_give_up)),
+        given_up_(std::move(given_up)) {}
+
+  // Returns the objects that have turned out to be unreadable. No read may be in flight.
+  const std::set<std::string>& unreadable() const { return unreadable_; }
 
   Result<std::optional<SharedBytes>> get(const std::string& key,
                                          std::optional<ByteRange> range) override;
@@ -54,6 +59,7 @@ class SalvagingStore final : public ObjectStore {
   ObjectStore& store_;
   const std::string fallback_folder_;
   const MayGiveUp may_give_up_;
+  const std::set<std::string> given_up_;
   std::mutex mutex_;
   std::set<std::string> unreadable_;  // at most the objects that one restore reads
 };

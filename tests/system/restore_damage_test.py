@@ -367,7 +367,7 @@ def test_an_unreadable_object_costs_a_restored_topic_only_its_own_messages(start
                 assert committed(replica, "copy", range(offset, offset + 1)) == {offset: values[offset].encode()}
 
 
-def test_a_replica_gives_up_an_unreadable_object_only_if_that_is_accepted(servers: Servers, tmp_path: Path) -> None:
+def test_a_replica_gives_up_no_object_that_the_controller_could_read(servers: Servers, tmp_path: Path) -> None:
     store = Store(tmp_path)
     with ServedStore(store) as s3:
         node = servers.start_node(*s3.options, *SMALL_CHUNKS, "--backup-interval-ms", "1h")
@@ -379,11 +379,7 @@ def test_a_replica_gives_up_an_unreadable_object_only_if_that_is_accepted(server
         # The controller's read succeeds, so only the replica notices, as in a large topic.
         s3.rule = lambda _, key: s3_error(403, "AccessDenied") if key == denied and denied in s3.keys("GET") else None
         s3.exchanges.clear()
-        accepted = node.try_cli("backup", "restore-topic", "t", "--as", "partial", ALLOW, "--wait-timeout", "20s")
-        assert (accepted.returncode, 5 in listed(accepted.stderr.replace("partial", "/partial"), "partial", "are lost")) == (0, True)
-
-        s3.exchanges.clear()
-        assert node.try_cli("backup", "restore-topic", "t", "--as", "whole", "--wait-timeout", "1s").returncode == 4
+        assert node.try_cli("backup", "restore-topic", "t", "--as", "whole", ALLOW, "--wait-timeout", "1s").returncode == 4
         wait_for(lambda: "cannot restore a replica" in node.log(), "the failed attempt")
         s3.rule = lambda *_: None
         wait_for(lambda: node.partitions("whole")[0]["replica_offsets"], "the restore")

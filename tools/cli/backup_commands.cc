@@ -202,11 +202,7 @@ Outcome restore_topic(Session& session, const TopicRestoreOptions& options) {
   client::Admin admin = session.client.admin();
   const std::string name = session.full_name(options.new_name);
   const std::string original = session.full_name(options.topic);
-  // Only a rejection lists the losses that the controller finds.
-  auto source =
-      admin.restore_topic(original, name, options.backup,
-                          options.allow_missing_chunks ? client::RestoreLosses::kFoundLater
-                                                       : client::RestoreLosses::kNone);
+  auto source = admin.restore_topic(original, name, options.backup);
   if (!source && source.error().code == ErrorCode::kDataLoss && options.allow_missing_chunks) {
     print_note(escape_field(source.error().message));
     source = admin.restore_topic(original, name, options.backup, true);

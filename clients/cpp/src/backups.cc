@@ -54,17 +54,10 @@ Result<BackupInfo> Admin::restore_topic(const std::string& topic, const std::str
 
 Result<BackupInfo> Admin::restore_topic(const std::string& topic, const std::string& new_name,
                                         std::uint64_t backup, bool allow_missing_chunks) {
-  return restore_topic(topic, new_name, backup,
-                       allow_missing_chunks ? RestoreLosses::kAll : RestoreLosses::kNone);
-}
-
-Result<BackupInfo> Admin::restore_topic(const std::string& topic, const std::string& new_name,
-                                        std::uint64_t backup, RestoreLosses accepted) {
   constexpr std::uint32_t kBackupSearchMs = 120'000;
   const auto used = ask_about_backups(
       *impl_,
-      request(protocol::CreateBackupRestoreTopic, topic, new_name, backup,
-              accepted == RestoreLosses::kAll, accepted == RestoreLosses::kFoundLater),
+      request(protocol::CreateBackupRestoreTopic, topic, new_name, backup, allow_missing_chunks),
       Repeat::kNo, backups_of, kBackupSearchMs);
   ANDYX_TRY(used);
   if (used->size() != 1) return invalid_response("does not contain exactly one backup");

@@ -39,7 +39,7 @@ struct BackupRequest {
   bool is_urgent = false;         // the upload is not spread over time
   std::vector<LogBackup> logs{};  // of the previous backup
   std::string topic{}, new_name{};
-  bool allows_missing_chunks = false, allows_later_losses = false;
+  bool allows_missing_chunks = false;
 };
 
 struct RecordedMain {

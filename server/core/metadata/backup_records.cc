@@ -14,7 +14,6 @@ namespace {
 
 constexpr const char* kLastBackupKey = "store.last-backup";
 constexpr const char* kRestoreSourceKey = "store.restore-source";
-constexpr const char* kSalvageSuffix = " salvage";  // of its value
 constexpr const char* kRemoteMessagesKey = "store.remote-messages";
 
 std::uint64_t second_number_of(std::string_view value) {
@@ -33,9 +32,14 @@ std::optional<RecordedBackup> recorded_backup(const Image& image) {
 std::optional<RestoreSource> restore_source(const Topic& topic) {
   const auto found = topic.own.values.find(kRestoreSourceKey);
   if (found == topic.own.values.end()) return std::nullopt;
-  return RestoreSource{number_of(found->second),
-                       static_cast<TopicId>(second_number_of(found->second)),
-                       found->second.ends_with(kSalvageSuffix)};
+  const std::string& value = found->second;
+  RestoreSource source{number_of(value), static_cast<TopicId>(second_number_of(value))};
+  for (std::size_t end = value.find('\n'); end != std::string::npos;) {
+    const std::size_t begin = end + 1;
+    end = value.find('\n', begin);
+    source.unreadable.insert(value.substr(begin, end - begin));
+  }
+  return source;
 }
 
 bool may_have_remote_messages(const Topic& topic) {
@@ -102,7 +106,7 @@ Outcome SalvageTopicCommand::apply(Image& image, TimeUs time_us) const {
   Outcome created = restore.apply(image, time_us);
   if (!created.status) return created;
   Topic topic = *image.find_topic(restore.create.name);
-  topic.own.values[kRestoreSourceKey] += kSalvageSuffix;
+  for (const std::string& key : unreadable) topic.own.values[kRestoreSourceKey] += '\n' + key;
   put_topic(image, std::move(topic));
   return created;
 }

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
+#include <string>
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
@@ -20,7 +22,7 @@ std::optional<RecordedBackup> recorded_backup(const Image& image);
 struct RestoreSource {
   std::uint64_t backup = 0;
   TopicId topic = 0;
-  bool salvages = false;  // the user has accepted the loss of unreadable objects
+  std::set<std::string> unreadable{};  // see SalvageTopicCommand
 };
 std::optional<RestoreSource> restore_source(const Topic& topic);
 

@@ -509,9 +509,9 @@ struct RestoreTopicCommand {
   static constexpr bool kAdds = true;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
-// Also lets the replicas give up unreadable objects. A flag after `create` would keep that struct
-// from growing.
+// Also names the objects that every replica gives up, so that all get the same messages.
 struct SalvageTopicCommand {
+  std::vector<std::string> unreadable{};
   RestoreTopicCommand restore{};
   static constexpr bool kAdds = true;
   static constexpr FeatureLevel kLevel = FeatureLevel::kVisibleProblems;

@@ -70,7 +70,7 @@ void start_topic_restore(AdminCall& call) {
     return cli::restored_topic_json(name, used.empty() ? client::BackupInfo{} : used.front());
   };
   call.extra_ms = 120'000;  // finding the topic can take many downloads
-  call.run(restore_topic, then_show(text), *topic, *new_name, backup, allows_missing_chunks, false);
+  call.run(restore_topic, then_show(text), *topic, *new_name, backup, allows_missing_chunks);
 }
 
 }  // namespace

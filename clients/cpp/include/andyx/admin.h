@@ -399,9 +399,6 @@ class Admin {
                                    std::uint64_t backup = 0);
   Result<BackupInfo> restore_topic(const std::string& topic, const std::string& new_name,
                                    std::uint64_t backup, bool allow_missing_chunks);
-  // With RestoreLosses::kNone, a replica waits for an unreadable object instead of giving it up.
-  Result<BackupInfo> restore_topic(const std::string& topic, const std::string& new_name,
-                                   std::uint64_t backup, RestoreLosses accepted);
 
   // Sends a request of Confluent's Schema Registry API, such as GET /subjects, to the registry of a
   // namespace (empty: the user's). `target` is a percent-encoded path with its query. The API's own

@@ -107,13 +107,6 @@ struct BackupInfo {
   bool consistent = false;  // all partitions are from the same moment
 };
 
-// The losses that Admin::restore_topic() accepts.
-enum class RestoreLosses : std::uint8_t {
-  kNone,
-  kFoundLater,  // only those that the replicas find after the topic has been created
-  kAll,
-};
-
 // The progress and the result of Admin::request_backup_verification().
 struct BackupVerification {
   TimeUs requested_us = 0;

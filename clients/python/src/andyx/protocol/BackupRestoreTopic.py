@@ -52,14 +52,7 @@ class BackupRestoreTopic(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-    # BackupRestoreTopic
-    def AllowLaterLosses(self):
-        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
-        if o != 0:
-            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
-        return False
-
-def BackupRestoreTopicStart(builder): builder.StartObject(5)
+def BackupRestoreTopicStart(builder): builder.StartObject(4)
 def Start(builder):
     return BackupRestoreTopicStart(builder)
 def BackupRestoreTopicAddTopic(builder, topic): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(topic), 0)
@@ -74,9 +67,6 @@ def AddBackup(builder, backup):
 def BackupRestoreTopicAddAllowMissingChunks(builder, allowMissingChunks): builder.PrependBoolSlot(3, allowMissingChunks, 0)
 def AddAllowMissingChunks(builder, allowMissingChunks):
     return BackupRestoreTopicAddAllowMissingChunks(builder, allowMissingChunks)
-def BackupRestoreTopicAddAllowLaterLosses(builder, allowLaterLosses): builder.PrependBoolSlot(4, allowLaterLosses, 0)
-def AddAllowLaterLosses(builder, allowLaterLosses):
-    return BackupRestoreTopicAddAllowLaterLosses(builder, allowLaterLosses)
 def BackupRestoreTopicEnd(builder): return builder.EndObject()
 def End(builder):
     return BackupRestoreTopicEnd(builder)
