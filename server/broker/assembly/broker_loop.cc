@@ -213,7 +213,7 @@ bool is_same_for_partitions(const Topic& before, const Topic& topic) {
 
 // A visit may end sessions.
 template <typename Visit>
-void BrokerLoop::for_each_session(Visit visit) {
+void BrokerLoop::for_each_session(const Visit& visit) {
   std::vector<std::uint64_t> ids;
   ids.reserve(sessions_.size());
   for (const auto& [id, session] : sessions_) ids.push_back(id);

@@ -128,7 +128,7 @@ class BrokerLoop final : public CoreLoop,
   void forget_unopened(PartitionId id);
   void check_access();
   template <typename Visit>
-  void for_each_session(Visit visit);
+  void for_each_session(const Visit& visit);
   Status free_leftover(const PartitionRecord& record);
   Result<std::shared_ptr<Partition>> open_with_retries(const std::shared_ptr<const Topic>& topic,
                                                        const PartitionRecord& record);
