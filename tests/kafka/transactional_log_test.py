@@ -1,5 +1,6 @@
 """Transactions as a partition sees them: writes, markers, the stable offset and aborted transactions."""
 
+import re
 import select
 from collections.abc import Callable
 from typing import Any
@@ -398,19 +399,14 @@ def test_a_lost_abort_marker_hides_no_committed_transaction(start_node: Callable
     node.create_topic("t", 1)
     writer = Writer(node, "t")
     writer.write(b"aborted")
-    node.stop()
-    earlier = set((node.data / "segments").iterdir())
-    node.start()
     writer.end(commit=False)
-    node.stop()
-    with_marker = set((node.data / "segments").iterdir()) - earlier
-    node.start()
     writer.write(b"committed")
     writer.end(commit=True)
     node.stop()
-    for segment in with_marker:
-        segment.unlink(missing_ok=True)
-    node.options = [*node.options, "--accept-data-loss"]
+    # In a stored header, the producer id is 32 bytes after the end of the base offset.
+    marker = re.escape((1).to_bytes(8, "little")) + b".{32}" + re.escape(writer.id.to_bytes(8, "little"))
+    for segment in (node.data / "segments").iterdir():
+        segment.write_bytes(re.sub(marker, lambda found: bytes(len(found[0])), segment.read_bytes(), flags=re.DOTALL))
     node.start()
     wait_for(lambda: fetch(node, "t", 1).error_code == 0 and node.partitions("t")[0]["lost"] == 1, "the loss")
     assert visible(node, "t", stable=4) == [b"committed"]

@@ -415,7 +415,8 @@ TEST_CASE("the end of the WAL is gone: that costs the logs that were written to,
     copy_as_killed(source.path(), work);
   }
   for (const std::string& wal : files_in(work + "/db", ".log")) std::filesystem::remove(wal);
-  const auto opened = open_or_fail({.directory = work, .generation_bytes = kGeneration});
+  const auto opened =
+      open_or_fail({.directory = work, .accept_data_loss = true, .generation_bytes = kGeneration});
   const auto lost = opened->lost();
   REQUIRE(lost.size() == 1);
   CHECK(lost.front().log == 2);
