@@ -36,6 +36,17 @@ class FloorsTest(unittest.TestCase):
             },
         )
 
+    def test_the_broker_has_only_layers(self) -> None:
+        self.check(
+            rejected={
+                "server/broker/loop/a.h": '#include "server/broker/group/a.h"',
+                "server/broker/log/a.cc": '#include "server/broker/replica/a.h"',
+                "server/broker/loose.h": "",
+                "server/broker/unlisted/a.cc": "",
+            },
+            accepted={"server/broker/replica/a.h": '#include "server/broker/log/a.h"'},
+        )
+
     def test_operations_build_frames_only_in_their_codecs(self) -> None:
         source = "flatbuffers::FlatBufferBuilder builder;"
         self.check(rejected={"server/api/a.cc": source}, accepted={"server/api/a_frames.cc": source})
@@ -68,7 +79,7 @@ class FloorsTest(unittest.TestCase):
             "return ::random();",
             'f("http://host", 1\'000, \'"\', rand(), "");',
         ]
-        self.check(rejected=files_in("server/broker", sources), accepted={})
+        self.check(rejected=files_in("server/broker/log", sources), accepted={})
 
     def test_similar_names_comments_and_strings_are_accepted(self) -> None:
         sources = [
@@ -77,7 +88,7 @@ class FloorsTest(unittest.TestCase):
             "Uuid::random(); Start::time(0); core.clock(); consumer->poll(1);",
             '// std::thread\n/* std::thread\n*/ f("\\" std::thread", R"(\n" std::thread)");',
         ]
-        self.check(rejected={}, accepted=files_in("server/broker", sources))
+        self.check(rejected={}, accepted=files_in("server/broker/log", sources))
 
     def test_only_simulated_layers_must_be_deterministic(self) -> None:
         simulated = ["server/app", "server/broker/group", "raft/core", "raft/host", "protocol/link", "clients/cpp/src"]
