@@ -24,6 +24,9 @@ from compare_api import GO_MODULE, PUBLIC_PYTHON_MODULES, last_release  # noqa: 
 
 # Today's suites already run the released programs, and compile the examples of today's guide.
 LEFT_OUT = {"test_released.py", "released_test.go", "guide_test.go"}
+# The first compares internal code with the release's schemas. The second fails if the process pauses for a millisecond.
+# Today's suite has both.
+LEFT_OUT_CASES = ("test_the_generated_code_is_that_of_the_schemas", "test_times_of_messages_with_keys_may_differ")
 
 
 def uses_any(statement: ast.stmt, names: set[str]) -> bool:
@@ -82,7 +85,7 @@ def prepare_python(released: Path, client: Path) -> list[str]:
     remove_internal_tests(released / "tests", {f"andyx.{name}" for name in modules if not name.startswith("_")})
     shutil.rmtree(released / "src")
     shutil.copytree(client / "src", released / "src")
-    return [sys.executable, "-m", "pytest", "-q", "-rs", "-p", "no:cacheprovider"]
+    return [sys.executable, "-m", "pytest", "-q", "-rs", "-p", "no:cacheprovider", "-k", f"not ({' or '.join(LEFT_OUT_CASES)})"]
 
 
 def prepare_go(released: Path, client: Path) -> list[str]:

@@ -41,8 +41,8 @@ async def test_a_message_that_is_impossible_raises_and_the_others_go(server, top
 @coroutine
 async def test_times_of_messages_with_keys_may_differ(server, topic):
     async with connect(server) as client, client.producer(topic) as producer:
+        before = datetime.datetime.now().timestamp() * 1e6  # The default is the start of the batch.
         producer.send_nowait(b"a", key=b"k", time_us=1_000)
-        before = datetime.datetime.now().timestamp() * 1e6
         producer.send_nowait(b"b", key=b"k")
         await producer.flush()
         after = datetime.datetime.now().timestamp() * 1e6
