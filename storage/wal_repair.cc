@@ -356,7 +356,7 @@ Status check_wal_is_complete(rocksdb::FileSystem& fs, const DataDirectory& direc
   return fail(
       ErrorCode::kDataLoss,
       path + (sized.ok() ? " is incomplete" : " is missing") + ", and it has the newest messages",
-      "Put the whole file back, and start the node. If it is lost, start the node once with --accept-data-loss, which then fetches what other replicas have.");
+      "Put the whole file back, and start the node. If it is lost, start the node once with --accept-data-loss, which fetches what other replicas have, and gives up the rest permanently.");
 }
 
 Result<WalRepair> repair_wal_files(rocksdb::FileSystem& fs, DataDirectory& directory,

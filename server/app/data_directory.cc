@@ -2,10 +2,14 @@
 
 #include <algorithm>
 #include <cstring>
+#include <fstream>
 #include <unordered_set>
 
+#include "protocol/base/try.h"
+#include "server/app/raft_directory.h"
 #include "server/base/log.h"
 #include "server/broker/loop/log_ids.h"
+#include "server/cluster/membership.h"
 #include "server/core/metadata/lineage.h"
 #include "server/runtime/durable_rows.h"
 
@@ -22,6 +26,19 @@ constexpr const char* kUnprovedKey = "ends-not-proved";
 bool is_new_directory(const storage::StorageShard& shard) {
   const auto stored = shard.get(storage::Table::kMeta, kDiskIdKey);
   return stored && !*stored;
+}
+
+Status restore_identity(storage::StorageShard& shard, const std::string& data_dir) {
+  std::optional<Uuid> cluster, disk;
+  std::ifstream format(store_path(data_dir) + "/FORMAT");
+  for (std::string word, before; format >> word; before = word) {
+    if (before == "cluster") cluster = Uuid::parse(word);
+    if (before == "disk") disk = Uuid::parse(word);
+  }
+  if (!cluster || !disk) return {};
+  ANDYX_TRY(write_membership(shard, {*cluster, !has_known_other_nodes(data_dir)}));
+  return put_durably(shard, kDiskIdKey,
+                     std::string(reinterpret_cast<const char*>(&*disk), sizeof *disk));
 }
 
 Result<Uuid> disk_id_of(storage::StorageShard& shard) {

@@ -198,6 +198,9 @@ Status Server::open_storage() {
   if (!shard) return std::unexpected(shard.error());
   node_.shard = std::move(*shard);
   ANDYX_TRY(reject_unfinished_restore(*node_.shard, config.data_dir));
+  // A node with --join replaces its former self instead.
+  if (report.was_salvaged && config.join.empty() && is_new_directory(*node_.shard))
+    ANDYX_TRY(restore_identity(*node_.shard, config.data_dir));
   const bool fresh = is_new_directory(*node_.shard);
   log::info("storage opened",
             {{"directory", config.data_dir},
@@ -211,11 +214,12 @@ Status Server::open_storage() {
   given_up_disks_ = std::move(*given_up);
   for (const std::string& warning : report.warnings) log::warn("storage", {{"message", warning}});
   if (!report.data_loss.empty()) {
-    log::error("messages are corrupt or missing on this disk",
-               {{"what", report.data_loss},
-                {"remedy",
-                 "they are fetched from other replicas automatically; andyx-cli topic "
-                 "describe lists any that no replica has"}});
+    log::error(
+        "messages are corrupt or missing on this disk",
+        {{"what", report.data_loss},
+         {"remedy",
+          "they are read again, as after a file was put back, or fetched from other replicas; andyx-cli topic "
+          "describe lists any that no replica has"}});
   }
   // Also when the loss was accepted by a start that ended before it came to this.
   if (config.accept_data_loss || !report.data_loss.empty()) {

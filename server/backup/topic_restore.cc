@@ -136,7 +136,7 @@ std::unexpected<Error> incomplete_topic(const std::vector<std::string>& losses) 
     message += fmt::format("; and {} more", losses.size() - kMaxListedLosses);
   return fail(
       ErrorCode::kDataLoss, message,
-      "Put the objects back, select an earlier backup with --backup, or specify --allow-missing-chunks to restore everything else.");
+      "Put the objects back, select another backup with --backup, or specify --allow-missing-chunks to restore everything else.");
 }
 
 }  // namespace

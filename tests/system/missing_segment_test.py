@@ -107,11 +107,13 @@ def test_an_incomplete_segment_can_be_completed(start_node: Callable[..., Node],
     assert lost(node) == 0
 
 
-def test_a_single_node_starts_after_its_live_wal_was_given_up(start_node: Callable[..., Node]) -> None:
+@pytest.mark.parametrize("is_first_run", [False, True])
+def test_a_single_node_starts_after_its_live_wal_was_given_up(start_node: Callable[..., Node], is_first_run: bool) -> None:
     node = start_node()
     node.create_topic("orders", 1)
-    node.stop()
-    node.start()
+    if not is_first_run:
+        node.stop()
+        node.start()
     node.cli("produce", "orders", stdin="\n".join(ORDERS))
     node.kill()
     newest_with_orders(node.data / "db").unlink()

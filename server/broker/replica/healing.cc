@@ -357,9 +357,12 @@ bool Healing::ask_store(Wound& wound, Partition& copy) {
   const RemoteLog chunks(&node.remote->cache, copy.tier().backed_up()->remote());
   if (!chunks.holds(stretch.from)) {
     if (stretch.from < copy.tier().backed_up()->end)
-      log::error("only the backups still have corrupt messages",
-                 {{"partition", copy.describe()},
-                  {"remedy", "Run andyx-cli backup restore-topic with the latest backup."}});
+      log::error(
+          "only the backups still have corrupt messages",
+          {{"partition", copy.describe()},
+           {"remedy", "Run andyx-cli backup restore-topic with --backup " +
+                          std::to_string(copy.tier().backed_up()->last_bundle) +
+                          ", or with the last backup before this loss, before it expires."}});
     return false;
   }
   wound.under_way = true;
