@@ -8,7 +8,7 @@ cluster_sim_parts = {
   ),
   'disk': files(
     'disk/device.cc', 'disk/disk.cc', 'disk/raft_store.cc', 'disk/shard.cc', 'disk/shard_content.cc',
-    'disk/objects.cc',
+    'disk/files.cc', 'disk/objects.cc',
   ),
   'workloads': files(
     'nodes/choices.cc', 'nodes/clients.cc', 'nodes/cluster.cc', 'nodes/coordinator_checker.cc',

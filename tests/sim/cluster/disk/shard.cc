@@ -1,8 +1,11 @@
 #include "tests/sim/cluster/disk/shard.h"
 
+#include <set>
+
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "protocol/net/threads.h"
+#include "storage/key_store.h"
 #include "tests/sim/cluster/runtime/history.h"
 
 namespace andyx::simulation {
@@ -19,7 +22,7 @@ class SimulatedShard final : public storage::StorageShard {
     if (options_.queue_bytes == 0) options_.queue_bytes = limits::kStorageQueueBytes;
     if (options_.min_free_bytes == 0) options_.min_free_bytes = 2 * options_.generation_bytes;
     view_->copy_from(stored_->durable);
-    recover_key_indexes();
+    open_key_store();
     stored_->view = view_;
     stored_->is_open = true;
     stored_->clean_stop = false;
@@ -98,15 +101,22 @@ class SimulatedShard final : public storage::StorageShard {
     ANDYX_TRY(check_usable());
     lose_key_indexes_rarely();
     device_.read();
-    auto head = store_key_index(log, std::move(write));
+    key_health_->set_room(device_.faults.space == Space::kPlenty ? std::int64_t{kCapacityBytes}
+                                                                 : -1);
+    auto head = keys_->write(log, write);
+    if (dropped_.contains(log)) head = keys_->write(log, {});
     device_.read();
     return head;
   }
   Result<storage::KeyIndexRows> read_key_index(LogId log, storage::KeyIndexRead read) override {
     // Every partition looks for an index, which must not change the seeds of other workloads.
-    if (stored_->index_writes.empty() && read.keys.empty()) return storage::KeyIndexRows{};
+    if (!keys_->usage().is_active && read.keys.empty()) return storage::KeyIndexRows{};
     lose_key_indexes_rarely();
-    return read_disk(&ShardContent::read_key_index, log, std::move(read));
+    ANDYX_TRY(check_usable());
+    device_.read();
+    auto rows = keys_->read(log, read);
+    device_.read();
+    return rows;
   }
 
   Status advance_start(LogId log, Offset new_start) override {
@@ -114,7 +124,8 @@ class SimulatedShard final : public storage::StorageShard {
         [=](ShardContent& content) { return content.advance_start(log, new_start); });
   }
   Status drop_log(LogId log) override {
-    delete_key_index(log);
+    dropped_.insert(log);
+    keys_->drop(log);
     return change_lazily([=](ShardContent& content) { return content.drop_log(log); });
   }
 
@@ -146,7 +157,7 @@ class SimulatedShard final : public storage::StorageShard {
   Status reset_log(LogId log, Offset start, std::vector<storage::StatePut> puts) override {
     ANDYX_TRY(check_idle(log));
     count("disk.resets");
-    delete_key_index(log);
+    keys_->drop(log);
     return change_durably([log, start, rows = std::move(puts)](ShardContent& content) {
       return content.reset_log(log, start, rows);
     });
@@ -184,6 +195,7 @@ class SimulatedShard final : public storage::StorageShard {
     is_closing_ = true;
     wake_writer();
     writer_.join();
+    keys_->close();
     return health_;
   }
 
@@ -224,37 +236,32 @@ class SimulatedShard final : public storage::StorageShard {
     return result;
   }
 
-  Result<storage::KeyIndexHead> store_key_index(LogId log, storage::KeyIndexWrite write) {
-    stored_->index_writes.emplace_back(log, write);
-    return view_->write_key_index(log, std::move(write));
-  }
-  void delete_key_index(LogId log) {
-    if (!stored_->index_writes.empty()) (void)store_key_index(log, {});
-  }
-
   // A shard without indexes draws no random number, so other workloads keep their seeds.
-  void recover_key_indexes() {
-    auto& writes = stored_->index_writes;
-    if (writes.empty()) return;
-    if (device_.rng.one_in(8)) {
+  void open_key_store() {
+    StoredFiles& files = stored_->key_files;
+    if (!files.empty() && device_.rng.one_in(8)) {
       count("disk.key-indexes-lost");
-      writes.clear();
-    } else if (!stored_->clean_stop) {
-      count("disk.key-indexes-reverted");
-      writes.resize(device_.rng.between(stored_->durable_index_writes, writes.size()));
+      files.erase(std::next(files.begin(), static_cast<int>(device_.rng.below(files.size()))));
     }
-    stored_->durable_index_writes = writes.size();
-    for (const auto& [log, write] : writes) (void)view_->write_key_index(log, write);
+    if (!options_.background)
+      options_.background = std::make_shared<storage::BackgroundBudget>(
+          [] { return std::chrono::microseconds(now()); });
+    keys_ = std::make_shared<storage::KeyStore>(storage::KeyStoreOptions{
+        .directory = "keys",
+        .fs = open_simulated_files(device_, {stored_, &files}),
+        .health = key_health_,
+        .budget = options_.background,
+        .memory_bytes = 16 * limits::kKiB,  // so that short runs flush and merge
+        .spare_bytes = kCapacityBytes});
+    (void)keys_->load(view_->logs());
   }
 
   // A store that turns out to be corrupt is discarded while the node runs.
   void lose_key_indexes_rarely() {
-    if (stored_->index_writes.empty() || !device_.rng.one_in(500)) return;
+    if (!keys_->usage().is_active || !device_.rng.one_in(500)) return;
     note("the key indexes of {} are lost", options_.directory);
     count("disk.key-indexes-lost");
-    for (const auto& [log, write] : std::exchange(stored_->index_writes, {}))
-      (void)view_->write_key_index(log, {});
-    stored_->durable_index_writes = 0;
+    for (const LogId log : view_->logs()) keys_->drop(log);
   }
 
   Status change_lazily(Change change) {
@@ -359,6 +366,7 @@ class SimulatedShard final : public storage::StorageShard {
   void fence(const std::string& why) {
     if (!health_) return;
     count("disk.fenced-shards");
+    key_health_->fence(why);
     health_ = fail(ErrorCode::kStorageFailed, "the storage shard has stopped: " + why);
     queued_bytes_ = 0;
     answer(round_, ErrorCode::kStorageFailed);
@@ -385,6 +393,10 @@ class SimulatedShard final : public storage::StorageShard {
   std::vector<Change> lazy_changes_;  // made in the view, but not yet written
   std::deque<Task> tasks_;
   Status health_;
+  const std::shared_ptr<storage::ShardHealth> key_health_ =
+      std::make_shared<storage::ShardHealth>();
+  std::shared_ptr<storage::KeyStore> keys_;
+  std::set<LogId> dropped_;
   bool is_closing_ = false;
   std::optional<Time> sync_began_;
   Time last_sync_ = 0;

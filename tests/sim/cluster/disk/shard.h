@@ -3,6 +3,7 @@
 #pragma once
 
 #include "tests/sim/cluster/disk/device.h"
+#include "tests/sim/cluster/disk/files.h"
 #include "tests/sim/cluster/disk/shard_content.h"
 
 namespace andyx::simulation {
@@ -12,9 +13,7 @@ struct StoredShard : Stored<ShardContent> {
   // has only the corruption that was detected.
   std::shared_ptr<ShardContent> view;
   bool clean_stop = false;
-  // All writes of key indexes, which are never synced. A crash keeps only the first ones.
-  std::vector<std::pair<storage::LogId, storage::KeyIndexWrite>> index_writes;
-  std::size_t durable_index_writes = 0;
+  StoredFiles key_files;
 
   void detect_corruption() {
     for (const storage::LostStretch& stretch : durable.lost()) view->lose(stretch);
