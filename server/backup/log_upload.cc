@@ -95,10 +95,10 @@ class LogUpload {
 
   // Otherwise, every attempt would upload the chunks before a lost range again, and then fail.
   Status check_new_batches_readable() const {
-    for (const storage::LostStretch& lost : context_.shard.lost()) {
+    for (const storage::LostStretch& lost : std::ranges::equal_range(
+             context_.lost, data_log(cut_.partition), {}, &storage::LostStretch::log)) {
       const Offset from = std::max({lost.from, log_.end, chunks_end(), cut_.pin->start});
-      if (lost.log == data_log(cut_.partition) && from < std::min(lost.to, cut_.end))
-        ANDYX_TRY(local_.read(from, 1));
+      if (from < std::min(lost.to, cut_.end)) ANDYX_TRY(local_.read(from, 1));
     }
     return {};
   }
@@ -496,6 +496,12 @@ Status for_each_part(const SharedBytes& stored, Offset from, Offset to,
     from = of_part.end_offset();
   }
   return {};
+}
+
+std::vector<storage::LostStretch> lost_ranges_by_log(const storage::StorageShard& shard) {
+  std::vector<storage::LostStretch> lost = shard.lost();
+  std::ranges::sort(lost, {}, [](const auto& each) { return std::pair(each.log, each.from); });
+  return lost;
 }
 
 }  // namespace andyx::server

@@ -12,6 +12,8 @@
 
 namespace andyx::server {
 
+std::vector<storage::LostStretch> lost_ranges_by_log(const storage::StorageShard& shard);
+
 // Waits as necessary after a read from disk, which has taken `duration`.
 using UploadPace = std::function<Status(std::size_t bytes, std::chrono::microseconds duration)>;
 
@@ -30,6 +32,8 @@ struct UploadContext {
   TimeUs copies_from_us = 0;  // an older copy of a log that was compacted since is replaced
   net::Instant deadline;      // after which a log with a backlog stays incomplete
   UploadPace pace;
+  // Listing these for each partition would copy all of them each time.
+  std::vector<storage::LostStretch> lost = lost_ranges_by_log(shard);
 };
 
 struct UploadedLog {
