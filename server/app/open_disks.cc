@@ -12,6 +12,7 @@
 #include "server/app/data_directory.h"
 #include "server/app/disk_directory.h"
 #include "server/base/log.h"
+#include "server/broker/assembly/broker_loop.h"
 #include "server/broker/disks/disk_commands.h"
 #include "server/broker/disks/isolated_shard.h"
 #include "server/broker/disks/replica_data.h"
