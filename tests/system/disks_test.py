@@ -1,7 +1,8 @@
 """Nodes with several disks. The simulation covers crashes during moves."""
 
+import errno
+import os
 import shutil
-import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -123,6 +124,16 @@ def test_the_replicas_of_a_failed_disk_are_restored(disk: LoopDisk, new_cluster:
     assert stored(node) == written
 
 
+def fill(directory: Path) -> None:
+    """Leaves at most 1 MiB free. The node can allocate space between the measurement and the allocation."""
+    with open(directory / "other", "wb") as other:
+        try:
+            os.posix_fallocate(other.fileno(), 0, shutil.disk_usage(directory).free - 2**20)
+        except OSError as error:
+            assert error.errno == errno.ENOSPC  # ext4 keeps the blocks that it could allocate.
+            other.truncate(os.fstat(other.fileno()).st_size - 2**20)
+
+
 def test_replicas_leave_a_full_disk(disk: LoopDisk, start_node: Callable[..., Node]) -> None:
     node = start_node()
     written: list[str] = []
@@ -132,8 +143,7 @@ def test_replicas_leave_a_full_disk(disk: LoopDisk, start_node: Callable[..., No
     node.cli("cluster", "balance", "--pause")
     restart(node, "--disks", disk.path)
     assert replicas(node) == [0, 4]
-    size = shutil.disk_usage(disk.path).free - 2**20
-    subprocess.run(["fallocate", "-l", str(size), disk.path / "other"], check=True)
+    fill(disk.path)
     wait_for(lambda: replicas(node) == [4, 0])
     write(node, written)
     assert stored(node) == written
