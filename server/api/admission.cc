@@ -41,14 +41,15 @@ Place place_of(const Image& image, Target target, const Resource& resource) {
 
 Status check_node(const Session& session) {
   if (session.is_node()) return {};
-  return fail(ErrorCode::kUnauthorized,
-              session.node_id() == 0
-                  ? "only cluster nodes may send this request, and this connection did not "
-                    "specify a node id"
-                  : "only authenticated cluster nodes may send this request, and node " +
-                        std::to_string(session.node_id()) + " has not authenticated",
-              "Clients must not send this request. Start all nodes with the same "
-              "--cluster-secret-file.");
+  if (session.node_id() == 0)
+    return fail(ErrorCode::kUnauthorized,
+                "only cluster nodes may send this request, and this connection did not "
+                "specify a node id",
+                "Clients must not send this request.");
+  return fail(
+      ErrorCode::kUnauthorized,
+      "only authenticated cluster nodes may send this request, and the caller has not authenticated with cluster-secret-file or node-names",
+      "Start all nodes with the same --cluster-secret-file. Nodes must authenticate even if authorization is set to report.");
 }
 
 // Returns whether `id` can belong to the producer `name`. Each open instance of a multiple producer

@@ -322,7 +322,8 @@ Status ClusterEntry::await_members() {
     return !node_.controller->leading() || node_.cluster->reports().size() > 1;
   };
   while (node_.config.join.size() > 1 && !has_company())
-    wait("no other node has joined the new cluster yet", "Start the other nodes in --join.");
+    wait("no other node has joined the new cluster yet",
+         "Start the other nodes in --join. If they are running, check their logs.");
   // A cluster that reports ready should already tolerate the loss of its founder.
   const auto deadline = net::steady_now() + kVoterPatience;
   while (node_.raft != nullptr && node_.config.join.size() >= kFewestRedundantVoters &&

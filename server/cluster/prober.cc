@@ -20,6 +20,11 @@ frame::Body write_ping(flatbuffers::FlatBufferBuilder& builder) {
   return {static_cast<std::uint8_t>(protocol::Body::Ping), protocol::CreatePing(builder).Union()};
 }
 
+void note_probe_error(Sighting& sighting, const Error& error) {
+  sighting.problem = error.message;
+  sighting.remedy = error.code == ErrorCode::kUnauthorized ? error.remedy() : "";
+}
+
 }  // namespace
 
 struct Prober::Round {
@@ -49,7 +54,7 @@ void Prober::probe(const NodeCard& self, bool promise, std::vector<Sighting> tar
     links_->call(*address, write_ping, kProbeTimeoutMs,
                  [this, round, index, address = *address](const Result<NodeFrame>& pong) {
                    if (round->alive.expired()) return;
-                   if (!pong) round->sightings[index].problem = pong.error().message;
+                   if (!pong) note_probe_error(round->sightings[index], pong.error());
                    round->sightings[index].refused = !pong && pong.error().refused;
                    greeted(round, index, address);
                  });
@@ -80,7 +85,7 @@ void Prober::greeted(const std::shared_ptr<Round>& round, std::size_t index,
     if (round->alive.expired()) return;
     Sighting& answered = round->sightings[index];
     if (!frame) {
-      answered.problem = frame.error().message;
+      note_probe_error(answered, frame.error());
     } else if (const auto* reply = frame->frame->body_as_NodeProbeReply()) {
       answered.answer = decode_probe_answer({reply->answer()->data(), reply->answer()->size()});
     }

@@ -9,10 +9,10 @@
 namespace andyx::server {
 namespace {
 
-FormationStep wait_for(
-    std::string reason,
-    std::string remedy =
-        "Start every node in --join, each with its own --node-id and the same --join list, and make sure that they can connect to each other.") {
+FormationStep wait_for(std::string reason, std::string remedy = {}) {
+  if (remedy.empty())
+    remedy =
+        "Start every node in --join, each with its own --node-id and the same --join list, and make sure that they can connect to each other.";
   return {.reason = std::move(reason), .remedy = std::move(remedy)};
 }
 
@@ -31,7 +31,8 @@ std::optional<FormationStep> join_existing(const NodeCard& self, const Uuid& dis
     const std::string member = node_at(sighting) + " belongs to cluster " + card.cluster_id.text();
     if (!card.admitted) {
       blocked = wait_for(member + ", but does not accept this node at the moment" +
-                         (sighting.problem.empty() ? "" : ": " + sighting.problem));
+                             (sighting.problem.empty() ? "" : ": " + sighting.problem),
+                         sighting.remedy);
     } else if (!self.fork_of.is_zero() &&
                (card.cluster_id == self.fork_of || sighting.answer->recorded_disk != disk_id)) {
       blocked = wait_for(member + ", which is not a fork that includes this data directory",
@@ -73,7 +74,7 @@ FormationStep next_formation_step(const NodeCard& self, const Uuid& disk_id,
   bool is_listed = false;
   for (const Sighting& sighting : sightings) {
     if (!sighting.answer)
-      return wait_for(sighting.address + " is not available: " + sighting.problem);
+      return wait_for(sighting.address + " is not available: " + sighting.problem, sighting.remedy);
     const NodeCard& card = sighting.answer->card;
     if (card.endpoint == self.endpoint) {
       is_listed = true;

@@ -91,6 +91,7 @@ struct Sighting {
   // The node runs a version before 0.3.0, so the answer has only its ids and incarnation.
   bool old_version = false;
   bool refused = false;  // nothing listens at the address
+  std::string remedy{};  // set if the node has rejected this one as unauthorized
 };
 
 std::vector<std::uint8_t> encode(const Probe& probe);
