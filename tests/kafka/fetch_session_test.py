@@ -93,6 +93,24 @@ def test_sessions_are_declined_at_their_memory_limit(start_node: Callable[..., N
     assert [Session(node, topic, 10_000).id != 0 for _ in range(3)] == [True, True, False]
 
 
+def test_a_debugging_consumer_reads_every_replica(cluster: Cluster, topic: str) -> None:
+    cluster.create_topic(topic)
+    main = cluster.main_of(topic)
+    produce(main, topic, record_batch([b"order"]))
+    state = FetchRequest.ReplicaState(replica_id=-2, replica_epoch=-1)
+    requests = {
+        12: fetch_request(topic, {0: 0}, replica_id=-2),
+        15: fetch_request(topic_metadata(main, topic).topic_id, {0: 0}, replica_state=state),
+    }
+
+    def read_all() -> list[Any]:
+        return [fetched(node.request(each, version))[0] for node in cluster for version, each in requests.items()]
+
+    wait_for(lambda: all(each.high_watermark == 1 for each in read_all()), "all replicas")
+    assert [values_of(each) for each in read_all()] == [[b"order"]] * 6
+    assert fetch(cluster[main.id % 3 + 1], topic).error_code == KafkaError.NOT_LEADER_FOR_PARTITION
+
+
 @pytest.mark.failover
 def test_a_consumer_reads_from_the_follower_in_its_rack(new_cluster: Callable[..., Cluster], topic: str) -> None:
     cluster = new_cluster()

@@ -26,6 +26,8 @@ namespace {
 using FetchedPartition = wire::FetchResponse::PartitionData;
 
 constexpr std::int16_t kFetchStorageErrorVersion = 6;
+// With this replica id, a client such as kafka-replica-verification reads the replica that it asks.
+constexpr std::int32_t kDebuggingConsumerId = -2;
 // The topic __consumer_offsets does not wake a poll, so it is read at this interval.
 constexpr std::uint32_t kOffsetsTopicWaitMs = 500;
 // A response that needs more than this converted is built on the read pool.
@@ -242,14 +244,19 @@ void FetchCall::add_to_poll(LongPoll& poll, std::size_t first, std::size_t end) 
   }
 }
 
-// Returns an in-sync follower in the client's zone, unless the main is there (KIP-392).
+// Returns an in-sync follower in the client's zone, unless the main is there (KIP-392). For a
+// debugging consumer, returns this node unless it is the main.
 NodeId FetchCall::closest_follower(const Part& part, const PartitionRecord& record) const {
+  const NodeId self = exchange_->loop().node().config.node_id;
+  if (request_.replica_id == kDebuggingConsumerId ||
+      request_.replica_state.replica_id == kDebuggingConsumerId)
+    return record.main == self ? 0 : self;
   if (request_.rack_id.empty()) return 0;
   const Image& image = exchange_->loop().image();
   const LastRedirects& redirects = exchange_->state<LastRedirects>();
   if (const auto last = redirects.find({part.topic, part.result.partition_index});
       last != redirects.end() && last->second == part.entry->wanted.fetch_offset &&
-      record.main == exchange_->loop().node().config.node_id)
+      record.main == self)
     return 0;
   NodeId closest = 0;
   for (const NodeId id : record.in_sync) {
@@ -257,7 +264,7 @@ NodeId FetchCall::closest_follower(const Part& part, const PartitionRecord& reco
         image.find_node(id)->zone != request_.rack_id)
       continue;
     if (id == record.main) return 0;
-    if (closest == 0 || id == exchange_->loop().node().config.node_id) closest = id;
+    if (closest == 0 || id == self) closest = id;
   }
   return image.feature_level >= FeatureLevel::kLongRunning ? closest : 0;
 }
