@@ -76,6 +76,7 @@ void survey_deletions_from(std::size_t index, const std::shared_ptr<DeletionSurv
   CoreLoop& loop = *node.loops[index];
   loop.net_loop().post([&loop, index, survey] {
     add_open_replicas(loop, survey->applied);
+    broker_of(loop).free_all_deleted();
     // The log of a deleted partition may look empty until its last write has ended.
     broker_of(loop).disks().after_all_writes(
         [index, survey] { survey_deletions_from(index + 1, survey); });

@@ -182,6 +182,7 @@ node_suites = {
   'sole-copy': [
     'broker/replication/sole_copy_test.cc',
   ],
+  'topic-deletion': ['broker/assembly/topic_deletion_test.cc'],
   'config-file': [
     'base/config_file_test.cc',
   ],

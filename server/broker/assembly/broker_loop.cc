@@ -52,6 +52,7 @@ void BrokerLoop::run() {
     if (oldest_us > 0) node_.pace.waits(oldest_us);
     node_.governor->short_tick(*this, messages_us);
     disks_.short_tick();
+    free_some_deleted();
     replication_.pulls.short_tick();
     healing_.short_tick();
     groups_->short_tick();
@@ -80,6 +81,7 @@ void BrokerLoop::release() {
   healing_.release();
   replication_.hand_overs.release();
   partitions_.clear();
+  deleted_.clear();
 }
 
 LoopSchemas& BrokerLoop::schemas() {
@@ -176,6 +178,7 @@ void BrokerLoop::drain(net::Task drained) {
   draining_ = true;
   drained_ = std::move(drained);
   for (auto& door : doors_) door->take_no_more();
+  free_all_deleted();
   check_drained();
 }
 
@@ -357,6 +360,7 @@ void BrokerLoop::apply_image(std::shared_ptr<const Image> image) {
                                                    else
                                                      change_topic(*before, after);
                                                  });
+  free_some_deleted();
   image_waiters_.moved(image_->position);
 }
 
@@ -469,11 +473,29 @@ void BrokerLoop::close_topic(const Topic& topic) {
       continue;
     }
     disks_.release(record.partition_id);
+    found->second->write_begins();  // keeps its storage until free_deleted()
     found->second->close_deleted();
+    deleted_.push_back(std::move(found->second));
     partitions_.erase(found);
   }
   coordinators().topic_changed(topic.id, nullptr);
   producer_places_.topic_moved(topic.id);
+}
+
+// Each replica deletes about 20 rows, and other writes queue behind them. A step therefore waits
+// until the previous one is written. After a crash, the next start deletes what is left.
+void BrokerLoop::free_some_deleted() {
+  constexpr std::size_t kFreesPerStep = 128;
+  if (deleted_.empty() || std::exchange(is_freeing_, true)) return;
+  free_deleted(kFreesPerStep);
+  disks_.after_all_writes([this] { is_freeing_ = false; });
+}
+
+void BrokerLoop::free_deleted(std::size_t max_replicas) {
+  for (; max_replicas > 0 && !deleted_.empty(); --max_replicas) {
+    deleted_.front()->write_ended();
+    deleted_.pop_front();
+  }
 }
 
 }  // namespace andyx::server

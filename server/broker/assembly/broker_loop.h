@@ -6,6 +6,7 @@
 // unless marked otherwise.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <unordered_map>
 #include <vector>
@@ -80,6 +81,8 @@ class BrokerLoop final : public CoreLoop,
   // The loop's part of a new image: opens, changes and closes partitions. If there are many to
   // open, most of them are deferred.
   void apply_image(std::shared_ptr<const Image> image);
+  // Frees all replicas of deleted topics that wait for their turn, which can stall other writes.
+  void free_all_deleted() { free_deleted(deleted_.size()); }
   // The partition, where this node is its main; it may not serve yet.
   Partition* find_partition(PartitionId id);
   Partition* find_copy(PartitionId id) override;
@@ -115,6 +118,8 @@ class BrokerLoop final : public CoreLoop,
   void change_topic(const Topic& before, const std::shared_ptr<const Topic>& topic);
   void end_attached(const Topic& topic, const Error& reason);
   void close_topic(const Topic& topic);
+  void free_some_deleted();
+  void free_deleted(std::size_t max_replicas);
   void every_second();
   void snapshot_producers();
   void upgrade_storage_format();
@@ -145,6 +150,9 @@ class BrokerLoop final : public CoreLoop,
   LoopSubscriptions subscriptions_{logs_, *this};
   std::unordered_map<PartitionId, std::shared_ptr<Partition>> partitions_;
   std::unordered_map<PartitionId, Unopened> unopened_;
+  // Closed replicas whose storage is not freed yet, the oldest first. All come from partitions_.
+  std::deque<std::shared_ptr<Partition>> deleted_;
+  bool is_freeing_ = false;  // the writes of free_some_deleted() are in flight
   std::unique_ptr<GroupCoordinators> groups_;
   ProducerPlaces producer_places_;
   std::vector<std::unique_ptr<Door>> doors_;
