@@ -510,9 +510,11 @@ class KeyWorkload final : public kafka::KafkaWorkload {
 
   // A change that fails can still take effect, so the index is turned on again and again.
   void change_settings(client::Client& client, Rng& rng) {
+    // Without compaction, the topic can inherit tiering, and can then never be compacted again.
+    const bool toggles_compaction = is_compacted_ && !world().plan().has_object_store;
     for (; !clients_.is_stopping(); sleep(rng.between(kSecond, 3 * kSecond))) {
       if (world().is_idle()) continue;
-      if (is_compacted_ && rng.one_in(4)) {
+      if (toggles_compaction && rng.one_in(4)) {
         (void)configure(client, "cleanup-policy", rng.one_in(2) ? "delete" : "compact,delete");
       } else if (rng.one_in(3)) {
         if (configure(client, "key-index", "false")) count("keys.disabled-indexes");
