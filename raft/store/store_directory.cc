@@ -71,6 +71,18 @@ bool printable(const std::string& id) {
 
 }  // namespace
 
+std::optional<StoreIdentity> read_store_identity(const std::string& path) {
+  for (const std::string& folder : {path, files::copy_path(path)}) {
+    std::string text;
+    const auto read =
+        rocksdb::ReadFileToString(rocksdb::FileSystem::Default().get(), folder + "/FORMAT", &text);
+    if (read.ok() && is_whole(text))
+      return StoreIdentity{line_of(text, "cluster"), leading_number<PeerId>(line_of(text, "peer")),
+                           line_of(text, "disk")};
+  }
+  return std::nullopt;
+}
+
 StoreDirectory::StoreDirectory(std::shared_ptr<rocksdb::FileSystem> fs, const StoreOptions& options)
     : fs_(std::move(fs)),
       path_(options.path),

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,10 @@ class FileSystem;
 namespace andyx::raft {
 
 inline constexpr int kStoreFormat = 1;
+
+// Returns whose store is at `path`, or nothing if neither copy of its FORMAT is readable and
+// intact.
+std::optional<StoreIdentity> read_store_identity(const std::string& path);
 
 class StoreDirectory {
  public:

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <cstring>
-#include <fstream>
 #include <unordered_set>
 
 #include "protocol/base/try.h"
+#include "raft/store/store_directory.h"
 #include "server/app/raft_directory.h"
 #include "server/base/log.h"
 #include "server/broker/loop/log_ids.h"
@@ -17,6 +17,7 @@ namespace andyx::server {
 namespace {
 
 constexpr const char* kDiskIdKey = "disk-id";
+constexpr const char* kLostIdentityKey = "identity-lost";
 constexpr const char* kIncarnationKey = "incarnation";
 constexpr const char* kStartsKey = "starts";
 constexpr const char* kUnprovedKey = "ends-not-proved";
@@ -28,17 +29,27 @@ bool is_new_directory(const storage::StorageShard& shard) {
   return stored && !*stored;
 }
 
-Status restore_identity(storage::StorageShard& shard, const std::string& data_dir) {
-  std::optional<Uuid> cluster, disk;
-  std::ifstream format(store_path(data_dir) + "/FORMAT");
-  for (std::string word, before; format >> word; before = word) {
-    if (before == "cluster") cluster = Uuid::parse(word);
-    if (before == "disk") disk = Uuid::parse(word);
-  }
-  if (!cluster || !disk) return {};
+Status restore_identity(storage::StorageShard& shard, const std::string& data_dir,
+                        bool was_salvaged) {
+  if (!has_store(data_dir)) return {};
+  // If this start fails, the next one has nothing to salvage, but must still get here.
+  if (was_salvaged) ANDYX_TRY(put_durably(shard, kLostIdentityKey, "1"));
+  const auto is_lost = shard.get(storage::Table::kMeta, kLostIdentityKey);
+  ANDYX_TRY(is_lost);
+  if (!*is_lost) return {};
+  const auto identity =
+      raft::read_store_identity(store_path(data_dir)).value_or(raft::StoreIdentity{});
+  const auto cluster = Uuid::parse(identity.cluster_id), disk = Uuid::parse(identity.disk_id);
+  if (!cluster || !disk)
+    return fail(
+        ErrorCode::kIo,
+        "cannot restore the identity of this node, because " + store_path(data_dir) +
+            "/FORMAT and its mirror are missing, unreadable or corrupt",
+        "Make the file readable, and start the node again. If it is lost, restore the data directory from a backup.");
   ANDYX_TRY(write_membership(shard, {*cluster, !has_known_other_nodes(data_dir)}));
-  return put_durably(shard, kDiskIdKey,
-                     std::string(reinterpret_cast<const char*>(&*disk), sizeof *disk));
+  ANDYX_TRY(put_durably(shard, kDiskIdKey,
+                        std::string(reinterpret_cast<const char*>(&*disk), sizeof *disk)));
+  return remove_durably(shard, kLostIdentityKey);
 }
 
 Result<Uuid> disk_id_of(storage::StorageShard& shard) {

@@ -16,8 +16,10 @@ namespace andyx::server {
 bool is_new_directory(const storage::StorageShard& shard);
 
 // Takes the ids of the disk and the cluster from the Raft store, if there is one. Until the first
-// flush, storage has them only in its WAL, so they are lost together with that.
-Status restore_identity(storage::StorageShard& shard, const std::string& data_dir);
+// flush, storage has them only in its WAL, so they are lost together with that. Does nothing unless
+// this start or an earlier one has salvaged storage.
+Status restore_identity(storage::StorageShard& shard, const std::string& data_dir,
+                        bool was_salvaged);
 
 // The id of this data directory, made at its first start. Blocks until it is durable.
 Result<Uuid> disk_id_of(storage::StorageShard& shard);

@@ -199,8 +199,8 @@ Status Server::open_storage() {
   node_.shard = std::move(*shard);
   ANDYX_TRY(reject_unfinished_restore(*node_.shard, config.data_dir));
   // A node with --join replaces its former self instead.
-  if (report.was_salvaged && config.join.empty() && is_new_directory(*node_.shard))
-    ANDYX_TRY(restore_identity(*node_.shard, config.data_dir));
+  if (config.join.empty() && is_new_directory(*node_.shard))
+    ANDYX_TRY(restore_identity(*node_.shard, config.data_dir, report.was_salvaged));
   const bool fresh = is_new_directory(*node_.shard);
   log::info("storage opened",
             {{"directory", config.data_dir},

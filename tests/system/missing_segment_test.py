@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from support.backups import SMALL_CHUNKS, Store, fill
+from support.backups import SMALL_CHUNKS, Store, fill, run_server
 from support.nodes import Node
 from support.records import fetch
 from support.waiting import wait_for
@@ -125,6 +125,29 @@ def test_a_single_node_starts_after_its_live_wal_was_given_up(start_node: Callab
     node.start()
     node.cli("produce", "orders", stdin="order-later")
     assert consume(node, 1) == ["order-later"]
+
+
+@pytest.mark.parametrize("has_mirror", [False, True])
+def test_an_unreadable_raft_store_does_not_cost_a_node_its_identity(start_node: Callable[..., Node], has_mirror: bool) -> None:
+    node = start_node()
+    node.create_topic("orders", 1)
+    node.cli("produce", "orders", stdin="\n".join(ORDERS))
+    node.kill()
+    newest_with_orders(node.data / "db").unlink()
+    file = node.data / "raft/FORMAT"
+    content = file.read_bytes()
+    file.write_bytes(b"")
+    if has_mirror:
+        node.options = [*node.options, "--accept-data-loss"]
+    else:
+        (node.data / "copy/raft/FORMAT").write_bytes(b"")
+        defaults = [word for option in node.defaults.items() for word in option]
+        failed = run_server("--data-dir", node.data, *defaults, "--accept-data-loss")
+        assert failed.returncode != 0
+        assert str(file) in failed.stderr
+        file.write_bytes(content)
+    node.start()
+    wait_for(lambda: lost(node) == len(ORDERS), "the loss")
 
 
 def test_backups_that_wait_for_a_segment_do_not_fill_the_store(start_node: Callable[..., Node], tmp_path: Path) -> None:
