@@ -14,6 +14,7 @@
 #include "protocol/base/try.h"
 #include "server/backup/catalog.h"
 #include "server/backup/log_restore.h"
+#include "server/backup/stored_chunks.h"
 #include "server/base/log.h"
 #include "server/core/metadata/backup_records.h"
 #include "server/core/metadata/placement.h"
@@ -106,6 +107,42 @@ Result<std::pair<OpenedBackup, std::shared_ptr<const Topic>>> find_topic_in_back
               "Check the name, or select another backup with --backup.");
 }
 
+// Reads the indexes and one byte of each object that the replicas need, and marks the unreadable
+// ones as damaged. A client waits, so the replicas get those that remain after a minute.
+Status probe_planned_objects(Downloader& downloader, RestorePlan& plan) {
+  const net::Instant deadline = net::steady_now() + std::chrono::minutes(1);
+  DownloadQueue queue(downloader, 0);
+  const auto probe = [&](const std::string& key, const ChunkSpan* chunk) {
+    const auto read = [&store = downloader.store(), key, chunk, deadline]() -> Result<bool> {
+      if (net::steady_now() > deadline) return false;
+      if (chunk != nullptr) ANDYX_TRY(read_stored_index(store, *chunk));
+      ANDYX_TRY(store.get(key, ByteRange{0, 1}));
+      return true;
+    };
+    return queue.add(0, read, [](bool) { return Status(); });
+  };
+  for (const PlannedBundle& bundle : plan.bundles) {
+    if (bundle.bytes.value_or(0) > 0)
+      ANDYX_TRY(probe(object_key(kBundleFolder, bundle.id), nullptr));
+  }
+  for (const PlannedLog& log : plan.logs) {
+    for (const PlannedChunk& chunk : log.chunks) {
+      if (!chunk.is_damaged) ANDYX_TRY(probe(chunk_key(kChunkFolder, chunk.span), &chunk.span));
+    }
+  }
+  ANDYX_TRY(queue.finish());
+  const std::set<std::string>& unreadable = downloader.unreadable();
+  for (PlannedBundle& bundle : plan.bundles) {
+    if (unreadable.contains(object_key(kBundleFolder, bundle.id))) bundle.bytes.reset();
+  }
+  for (PlannedLog& log : plan.logs) {
+    for (PlannedChunk& chunk : log.chunks)
+      chunk.is_damaged =
+          chunk.is_damaged || unreadable.contains(chunk_key(kChunkFolder, chunk.span));
+  }
+  return {};
+}
+
 // A client waits for this, so the messages are read only if that takes seconds. The replicas find
 // any other corruption.
 Status find_topic_losses(Downloader& downloader, const OpenedBackup& backup, const Topic& source,
@@ -117,10 +154,11 @@ Status find_topic_losses(Downloader& downloader, const OpenedBackup& backup, con
       logs.push_back({*log, record.partition_id, LogOwner::of(source, record),
                       source.effective.compaction.enabled()});
   }
-  const auto plan = plan_restore(downloader, backup.manifest, logs, kDefaultCheckedBytes);
+  auto plan = plan_restore(downloader, backup.manifest, logs, kDefaultCheckedBytes);
   ANDYX_TRY(plan);
-  const auto damage =
-      assess_restore(downloader, backup, *plan, plan->local_bytes <= kDefaultCheckedBytes);
+  const bool is_small = plan->local_bytes <= kDefaultCheckedBytes;
+  if (!is_small) ANDYX_TRY(probe_planned_objects(downloader, *plan));
+  const auto damage = assess_restore(downloader, backup, *plan, is_small);
   ANDYX_TRY(damage);
   for (const std::string& key : damage->objects) on_damage(key);
   for (std::string& line : damage->describe()) losses.push_back(std::move(line));

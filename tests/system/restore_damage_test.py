@@ -20,7 +20,8 @@ from harness.seeds import seed
 from support.backups import SMALL_CHUNKS, Store, back_up, fill, read, restore, run_server, try_restore
 from support.nodes import ENVIRONMENT, Cluster, Node, run_program
 from support.packages import SERVER
-from support.records import fetch
+from support.raw import record_batch
+from support.records import fetch, produce
 from support.restored_logs import BackedUp, back_up_small_cluster, committed, end_offset
 from support.served_store import ServedStore, s3_error
 from support.servers import Servers
@@ -367,6 +368,30 @@ def test_an_unreadable_object_costs_a_restored_topic_only_its_own_messages(start
                 assert committed(replica, "copy", range(offset, offset + 1)) == {offset: values[offset].encode()}
 
 
+def test_the_replicas_of_a_large_topic_do_not_wait_for_an_unreadable_object(start_node: Callable[..., Node], tmp_path: Path) -> None:
+    store = Store(tmp_path)
+    with ServedStore(store) as s3:
+        node = start_node(*s3.options, "--backup-interval-ms", "1h")
+        wait_for(lambda: node.cli_json("cluster", "status")["feature_level"] >= 4, "the feature level")
+        node.create_topic("t", 1, "--set", "dedup-window-ms=10m")
+        values = fill(node, "t", 1)
+        large = record_batch([bytes(900_000)])
+        for _ in range(310):
+            assert produce(node, "t", large).error_code == 0
+        back_up(node)
+        values += fill(node, "t", 1, "tail")
+        back_up(node)
+        node.cli("topic", "delete", "t", "--yes")
+        denied = holding(store, "chunks", values[0]) + holding(store, "bundles", values[1])
+        s3.rule = lambda _, key: s3_error(403, "AccessDenied") if store.path / key in denied else None
+
+        accepted = node.try_cli("backup", "restore-topic", "t", "--as", "copy", ALLOW, "--wait-timeout", "40s")
+        assert accepted.returncode == 0, accepted.stderr
+        lost = listed(accepted.stderr, "t", "are lost")
+        assert lost & {0, 200, 311} == {0, 311}
+        assert node.partitions("copy")[0]["lost"] == len(lost)
+
+
 def test_a_replica_gives_up_no_object_that_the_controller_could_read(servers: Servers, tmp_path: Path) -> None:
     store = Store(tmp_path)
     with ServedStore(store) as s3:
@@ -376,7 +401,7 @@ def test_a_replica_gives_up_no_object_that_the_controller_could_read(servers: Se
         values = fill(node, "t", 14)
         back_up(node)
         denied = str(holding(store, "chunks", values[5])[0].relative_to(store.path))
-        # The controller's read succeeds, so only the replica notices, as in a large topic.
+        # The controller's read succeeds, so only the replica notices.
         s3.rule = lambda _, key: s3_error(403, "AccessDenied") if key == denied and denied in s3.keys("GET") else None
         s3.exchanges.clear()
         assert node.try_cli("backup", "restore-topic", "t", "--as", "whole", ALLOW, "--wait-timeout", "1s").returncode == 4
