@@ -8,6 +8,7 @@
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
 #include "storage/log_reader.h"
+#include "storage/lost_originals.h"
 #include "storage/read_plan.h"
 #include "storage/steady_time.h"
 
@@ -49,19 +50,35 @@ Result<SharedBytes> read_source_of_copy(Database& database, const BatchKey& key,
   return fail(ErrorCode::kCorrupt, "a batch in segment " + name_of(copy.file) + " is corrupt");
 }
 
+// Returns the runs and the end of the range to read, and sets `next_` to its start.
+Result<LogLayout> LostReader::find(LogId log, Offset from) {
+  next_ = from;
+  if (const auto lost = table_.next_lost(log, from); lost && lost->from <= from) {
+    auto layout = LogReader(database_, table_).layout(log, from, lost->to);
+    if (layout) layout->end = lost->to;
+    return layout;
+  }
+  const LogSnapshot head = table_.snapshot(log);
+  auto originals = originals_of(database_, log);
+  ANDYX_TRY(originals);
+  cut_runs(*originals, 0, std::max(from, head.start));
+  if (originals->empty() || originals->front().end > head.end) return not_lost(log, from, from + 1);
+  next_ = originals->front().first;
+  LogLayout layout{.end = originals->front().end, .version = head.version};
+  layout.runs.push_back(originals->front());
+  return layout;
+}
+
 Result<std::vector<SharedBytes>> LostReader::read(LogId log, Offset from, std::size_t max_bytes) {
   assert(batches_.empty() && !failure_);
-  const auto lost = table_.next_lost(log, from);
-  if (!lost || lost->from > from) return not_lost(log, from, from + 1);
-  const auto layout = LogReader(database_, table_).layout(log, from, lost->to);
+  const auto layout = find(log, from);
   ANDYX_TRY(layout);
   const std::int64_t deadline_us = steady_us() + kMaxLostReadUs;
   std::size_t read_bytes = 0;
   bool continues = true;
-  next_ = from;
   for (Run run : layout->runs) {
     run.first = std::max(run.first, from);
-    run.end = std::min(run.end, lost->to);
+    run.end = std::min(run.end, layout->end);
     if (!continues || run.first >= run.end) continue;
     const Status listed = database_.visit_batch_rows(
         log, run, [&](Offset last, const std::optional<Place>& place, std::size_t) {
@@ -74,9 +91,9 @@ Result<std::vector<SharedBytes>> LostReader::read(LogId log, Offset from, std::s
         });
     if (!listed && continues) continues = add_failure(listed.error(), run.end);
   }
-  if (continues && next_ < lost->to) add_failure(without_rows(), lost->to);
+  if (continues && next_ < layout->end) add_failure(without_rows(), layout->end);
   if (table_.rewritten_since(log, layout->version)) return keeps_changing(log);
-  assert(next_ > from && next_ <= lost->to && batches_.empty() == failure_.has_value());
+  assert(next_ > from && next_ <= layout->end && batches_.empty() == failure_.has_value());
   if (!failure_) return std::move(batches_);
   failure_->go_on_at = next_;
   return std::unexpected(std::move(*failure_));

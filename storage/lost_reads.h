@@ -7,7 +7,7 @@
 
 #include "storage/database.h"
 #include "storage/hang_watch.h"
-#include "storage/log_table.h"
+#include "storage/log_reader.h"
 
 namespace andyx::storage {
 
@@ -22,10 +22,13 @@ class LostReader {
   LostReader(Database& database, LogTable& table, HangWatch& reads, std::set<Generation> sources)
       : database_(database), table_(table), watched_(reads), sources_(std::move(sources)) {}
 
-  // Works as StorageShard::read_lost(). Must be called only once.
+  // Works as StorageShard::read_lost(). Outside a lost range, it reads the next originals
+  // (lost_originals.h) instead, and returns kBadArgument if there are none. Must be called only
+  // once.
   Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes);
 
  private:
+  Result<LogLayout> find(LogId log, Offset from);
   Result<SharedBytes> read_batch(const BatchKey& key, const std::optional<Place>& place);
   // These return whether the outcome continues with the next batch.
   bool add_batch(SharedBytes batch);

@@ -12,6 +12,7 @@
 #include "storage/queued_group.h"
 #include "storage/rocksdb_error.h"
 #include "storage/rows.h"
+#include "storage/wal_repair.h"
 
 namespace andyx::storage {
 namespace {
@@ -26,7 +27,8 @@ std::unexpected<Error> damaged_row(std::string_view key) {
 
 }  // namespace
 
-Result<Round> Recovery::run() {
+Result<Round> Recovery::run(bool accepts_loss) {
+  accepts_loss_ = accepts_loss;
   if (Status loaded = load_heads(); !loaded) return std::unexpected(loaded.error());
   first_unsealed_ = round_.generation;
   if (salvaged_) {
@@ -170,12 +172,23 @@ Status Recovery::scan_batch(const BatchKey& key, const std::optional<Place>& pla
     header = check_batch(key, place, intact);
   }
   if (!header) {
+    if (place) ANDYX_TRY(check_segment(*place));
     header = bytes ? batch::read_header(bytes->span()) : std::unexpected(bytes.error());
     const bool head_whole = header && header->last_offset() == key.last_offset &&
                             (!place || head_is_whole(*place, bytes->span()));
     // Where even its head is damaged, it began where what is known ends.
     const Offset base = head_whole ? header->base_offset : std::min(log.head.end, key.last_offset);
     lose(key.log, log.head, std::min(base, log.head.end), key.last_offset + 1);
+    // Its run keeps the bytes, and lets read_lost() find them.
+    if (place && !salvaged_ && key.last_offset >= log.head.end &&
+        database_.segments().has(place->file, end_of(*place))) {
+      extend_runs(
+          log.runs, key.generation,
+          {.base = std::max(base, log.head.end),
+           .end = key.last_offset + 1,
+           .append_time_us = head_whole ? header->append_time_us : log.head.last_append_time_us,
+           .size_bytes = place->size});
+    }
     log.head.end = std::max(log.head.end, key.last_offset + 1);
     return {};
   }
@@ -196,6 +209,20 @@ Status Recovery::scan_batch(const BatchKey& key, const std::optional<Place>& pla
   if (salvaged_) cut_runs(log.runs, info.base, info.end);
   extend_runs(log.runs, key.generation, info);
   return {};
+}
+
+Status Recovery::check_segment(const Place& place) {
+  const Segments& segments = database_.segments();
+  if (segments.has(place.file, end_of(place)) || !mark_ || !mark_->mark.fsync) return {};
+  const bool exists = segments.has(place.file, 0);
+  // If RocksDB has unexpectedly started a new file, an unacknowledged record points past the old
+  // one.
+  if (exists && round_.number > mark_->mark.round.number &&
+      place.record <= wal::record_begin(segments.file_bytes(place.file)))
+    return {};
+  lacks_segment_ = true;
+  if (accepts_loss_) return {};
+  return lacks_wal(segments.kept_path(place.file), exists);
 }
 
 // Reads a batch that has failed its check a second time. For a copy, its source can step in.

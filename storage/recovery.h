@@ -35,8 +35,9 @@ class Recovery {
   void salvaged() { salvaged_ = true; }
 
   // Fills the table and seals what was recovered; the next generation is open then. The round that
-  // recovery itself wrote. kCorrupt, kIo: the database cannot be read.
-  Result<Round> run();
+  // recovery itself wrote. kCorrupt, kIo: the database cannot be read. Without `accepts_loss`, it
+  // fails with kDataLoss and writes nothing if an unsealed generation lacks a segment.
+  Result<Round> run(bool accepts_loss);
   bool lacks_segment() const { return lacks_segment_; }
 
   // Returns the intact sources of corrupt copies, which are lost until the caller restores them.
@@ -60,6 +61,7 @@ class Recovery {
   Status scan_batch(const BatchKey& key, const std::optional<Place>& place,
                     const Result<SharedBytes>& bytes);
   Result<SharedBytes> read_again(const BatchKey& key, const Place& place, bool is_copy);
+  Status check_segment(const Place& place);
   Scanned& scanned(LogId log);
   void forget_replaced_losses();
   void find_gaps();
@@ -80,6 +82,7 @@ class Recovery {
   std::optional<std::uint64_t> first_gone_round_;
   bool may_lack_appends_ = true;
   bool salvaged_ = false;
+  bool accepts_loss_ = false;
   bool lacks_segment_ = false;
 
   Round round_;

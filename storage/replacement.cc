@@ -8,11 +8,31 @@
 
 #include "protocol/base/try.h"
 #include "storage/log_reader.h"
+#include "storage/lost_originals.h"
 
 namespace andyx::storage {
 namespace {
 
 constexpr int kReplaceAttempts = 8;  // each after a rollover
+
+bool is_lost_batch(const SharedBytes& bytes) { return batch::read_header(bytes.span())->lost(); }
+
+// Originals that return end only themselves. Any other replacement is a compaction, which ends all
+// in its range, because they may have the values of deleted keys.
+Status forget_replaced_originals(const Database& database, RowWriter& rows,
+                                 const Replacement& replacement,
+                                 const std::vector<AppendInfo>& infos) {
+  const auto before = originals_of(database, replacement.log);
+  ANDYX_TRY(before);
+  if (before->empty()) return {};
+  RunList runs = *before;
+  for (std::size_t i = 0; i < infos.size(); ++i) {
+    if (!is_lost_batch(replacement.batches[i])) cut_runs(runs, infos[i].base, infos[i].end);
+  }
+  if (runs == *before) cut_runs(runs, infos.front().base, infos.back().end);
+  put_originals(rows, replacement.log, runs);
+  return {};
+}
 
 }  // namespace
 
@@ -47,7 +67,9 @@ Status Replacer::replace(Replacement replacement, const std::atomic<bool>& cance
 Status Replacer::prepare(Plan& plan) {
   const LogId log = plan.replacement.log;
   const LogState state = table_.state(log).value_or(LogState{});
-  if (plan.infos.front().end <= state.start_offset || plan.to() > state.end_offset)
+  // If a part of a lost batch returns, the part before it can be entirely below the start.
+  const bool splits_lost = plan.infos.size() > 1 && is_lost_batch(plan.replacement.batches.front());
+  if (plan.infos[splits_lost ? 1 : 0].end <= state.start_offset || plan.to() > state.end_offset)
     return not_replaceable(ErrorCode::kOffsetOutOfRange, log, plan.from(), plan.to());
   const auto layout = LogReader(database_, table_)
                           .layout(log, std::max(plan.from(), state.start_offset), plan.to());
@@ -129,6 +151,7 @@ Status Replacer::write(Database& database, LogTable& table, ShardWriter& writer,
   RowWriter rows(database, batch);
   auto delta = rows.delete_batches(open, log, plan.from(), plan.to());
   ANDYX_TRY(delta);
+  ANDYX_TRY(forget_replaced_originals(database, rows, plan.replacement, plan.infos));
   plan.open_bytes = static_cast<std::uint64_t>(-delta->bytes);
   delta->batches += std::ssize(plan.infos);
   for (std::size_t i = 0; i < plan.infos.size(); ++i) {

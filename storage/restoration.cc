@@ -6,6 +6,7 @@
 
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
+#include "storage/lost_originals.h"
 
 namespace andyx::storage {
 namespace {
@@ -71,6 +72,35 @@ Status Restoration::plan(Plan& plan) {
   }
   known.remove(plan.log, plan.from(), plan.to());
   plan.still_lost = known.of(plan.log);
+  return keep_originals(plan, layout->runs);
+}
+
+// Adds the parts of `runs` that lost batches replace, unless their segment has been given up.
+Status Restoration::keep_originals(Plan& plan, const RunList& runs) {
+  const auto is_lost = [](const SharedBytes& bytes) {
+    return batch::read_header(bytes.span())->lost();
+  };
+  if (!std::ranges::all_of(plan.batches, is_lost)) return {};
+  RunList kept = runs;
+  cut_runs(kept, 0, plan.from());
+  cut_runs(kept, plan.to(), kNoOffset);
+  // Only a sealed generation keeps replaced rows. The rollover invalidates this plan.
+  if (std::ranges::count(kept, table_.open_generation(), &Run::generation) > 0) {
+    return writer_.call([&writer = writer_]() -> Status {
+      if (writer.cut_unless_empty()) return {};
+      return fail(ErrorCode::kOverloaded, "the open generation cannot be rolled over yet");
+    });
+  }
+  std::erase_if(kept, [this](const Run& run) {
+    const Sealed sealed = table_.generation(run.generation).value_or(Sealed{});
+    return !database_.segments().has(sealed.last_file, sealed.last_file_bytes);
+  });
+  const auto earlier = originals_of(database_, plan.log);
+  ANDYX_TRY(earlier);
+  for (const Run& run : *earlier) cut_runs(kept, run.first, run.end);  // A lost batch was corrupt.
+  kept.insert(kept.end(), earlier->begin(), earlier->end());
+  std::ranges::sort(kept, {}, &Run::first);
+  plan.originals = std::move(kept);
   return {};
 }
 
@@ -106,6 +136,7 @@ Status Restoration::write(Database& database, LogTable& table, ShardWriter& writ
   for (const Run& run : plan.replaced) rows.delete_run(plan.log, run);
   for (const Run& run : plan.left) rows.put_run(plan.log, run);
   rows.put_lost(plan.log, plan.still_lost);
+  if (!plan.originals.empty()) put_originals(rows, plan.log, plan.originals);
   if (Status written = writer.commit_task(batch, *delta); !written) return written;
   table.add_copied(plan.log, plan.infos);  // first: else they are neither lost nor there
   if (!plan.left.empty()) table.sweep_later(plan.log, plan.left.front().first);

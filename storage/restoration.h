@@ -29,12 +29,14 @@ class Restoration {
     RunList replaced;                     // sealed runs that reach into the stretch
     RunList left;                         // what is left of them
     std::vector<LostStretch> still_lost;  // of the log
+    RunList originals;                    // likewise; empty if they do not change
 
     Offset from() const { return infos.front().base; }
     Offset to() const { return infos.back().end; }
   };
 
   Status plan(Plan& plan);
+  Status keep_originals(Plan& plan, const RunList& runs);
   Result<Run> behind(const Plan& plan, const Run& run);
   static Status write(Database& database, LogTable& table, ShardWriter& writer, const Plan& plan);
 

@@ -99,14 +99,18 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
   const std::string mark_path = directory_->watermark_path();
   std::optional<MarkFound> mark;
   WalRepair repair;
+  bool lacks_older_wal = false;
   if (directory_->formatted()) {
     auto found = Watermark::load(*fs, mark_path);
     if (found) {
       report.warnings = std::move(found->damaged);
       mark = std::move(*found);
-      if (const Status complete = check_wal_is_complete(*fs, *directory_, mark->mark); !complete) {
+      for (const SyncedWal& wal : mark->wals) {
+        const Status complete = check_wal_is_complete(*fs, *directory_, wal);
+        if (complete) continue;
         if (!options_.accept_data_loss || complete.error().code != ErrorCode::kDataLoss)
           ANDYX_TRY(complete);
+        lacks_older_wal = wal.file != mark->mark.wal.file;
         report.was_salvaged = true;
       }
     } else {
@@ -119,6 +123,10 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
         repair_wal_files(*fs, *directory_, mark ? std::optional(mark->mark) : std::nullopt);
     if (!repaired) return std::unexpected(repaired.error());
     repair = std::move(*repaired);
+    if (lacks_older_wal) {  // The later records hide the gap from recovery.
+      repair.first_gone_round = 1;
+      report.ends_proved = false;
+    }
     for (std::string& note : repair.notes) report.warnings.push_back(std::move(note));
   }
   const auto recover = [&](bool salvaged) -> Result<Round> {
@@ -134,7 +142,7 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
     if (repair.first_gone_round)
       recovery.records_gone(*repair.first_gone_round, repair.may_lack_appends);
     if (salvaged) recovery.salvaged();
-    auto recovered = recovery.run();
+    auto recovered = recovery.run(options_.accept_data_loss);
     corrupt_copies_ = recovery.take_corrupt_copies();
     if (options_.accept_data_loss && recovery.lacks_segment()) report.was_salvaged = true;
     return recovered;

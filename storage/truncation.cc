@@ -5,6 +5,7 @@
 
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
+#include "storage/lost_originals.h"
 #include "storage/steady_time.h"
 
 namespace andyx::storage {
@@ -37,6 +38,7 @@ Result<CutTail> Truncation::truncate(LogId log, Offset from) {
           const auto deleted =
               rows.delete_batches(writer.open_generation(), cut_log, shared->cut.from, kNoOffset);
           ANDYX_TRY(deleted);
+          ANDYX_TRY(forget_originals(database, rows, cut_log, shared->cut.from, kNoOffset));
           for (const Run& run : shared->removed) rows.delete_run(cut_log, run);
           if (shared->new_last && shared->new_last->generation != writer.open_generation())
             rows.put_run(cut_log, *shared->new_last);
@@ -151,6 +153,7 @@ Status Truncation::reset(LogId log, Offset start, std::vector<StatePut> puts) {
       RowWriter rows(database, batch);
       const auto deleted = rows.delete_batches(writer.open_generation(), log_id, 0, kNoOffset);
       ANDYX_TRY(deleted);
+      ANDYX_TRY(forget_originals(database, rows, log_id, 0, kNoOffset));
       for (const Run& run : shared->removed) rows.delete_run(log_id, run);
       if (shared->version != 0 || (shared->head.start > 0 && !table.is_dropped(log_id))) {
         rows.put_head(log_id, shared->head);

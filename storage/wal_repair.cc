@@ -8,9 +8,11 @@
 
 #include "protocol/base/count_text.h"
 #include "protocol/base/try.h"
+#include "protocol/batch/varint.h"
 #include "storage/files/bad_blocks.h"
 #include "storage/files/crc32c.h"
 #include "storage/files/record_file.h"
+#include "storage/files/twin_place.h"
 #include "storage/files/wal_layout.h"
 #include "storage/rocksdb_error.h"
 #include "storage/segments.h"
@@ -331,6 +333,39 @@ Result<std::vector<std::string>> list_wal_files(rocksdb::FileSystem& fs,
   return names;
 }
 
+// Returns the number below which RocksDB has flushed all WAL files. Its API reveals that only after
+// it has opened, so this decodes the numeric fields that begin a record of the MANIFEST.
+Result<std::uint64_t> first_unflushed_wal(rocksdb::FileSystem& fs, const std::string& database) {
+  // These tags are from db/version_edit.h.
+  constexpr std::uint64_t kLogNumber = 2, kNextFileNumber = 3, kLastSequence = 4,
+                          kPrevLogNumber = 9, kMinLogNumberToKeep = 10, kMaxColumnFamily = 203;
+  std::uint64_t first = 0;
+  const auto visit = [&](const files::Record& record) {
+    const auto* at = reinterpret_cast<const std::uint8_t*>(record.data.data());
+    const auto* const end = at + record.data.size();
+    std::uint64_t tag = 0, value = 0;
+    do {
+      at = batch::get_varint(at, end, tag);
+      if (at != nullptr) at = batch::get_varint(at, end, value);
+      if (at == nullptr) return;
+    } while (tag == kLogNumber || tag == kNextFileNumber || tag == kLastSequence ||
+             tag == kPrevLogNumber || tag == kMaxColumnFamily);
+    if (tag == kMinLogNumberToKeep) first = std::max(first, value);
+  };
+  for (const std::string& folder : {database, files::copy_path(database)}) {
+    std::vector<std::string> names;
+    const auto listed = fs.GetChildren(folder, {}, &names, nullptr);
+    if (!listed.ok() && !listed.IsNotFound()) return rocksdb_error(listed, "list " + folder);
+    for (std::string& name : names) {
+      // One readable copy is enough, and GuardedFiles fails the start if a file is unavailable.
+      if (name.starts_with("MANIFEST-"))
+        (void)files::walk_records(fs, name.insert(0, folder + "/"),
+                                  {.fragment = {}, .record = visit});
+    }
+  }
+  return first;
+}
+
 }  // namespace
 
 MendedWal mend_wal(std::string_view file, bool last, std::uint64_t acknowledged_round,
@@ -339,23 +374,27 @@ MendedWal mend_wal(std::string_view file, bool last, std::uint64_t acknowledged_
 }
 
 Status check_wal_is_complete(rocksdb::FileSystem& fs, const DataDirectory& directory,
-                             const Mark& mark) {
-  if (!mark.fsync || mark.wal.bytes == 0) return {};
-  const std::string name = name_of(mark.wal.file), path = directory.database_path() + "/" + name;
+                             const SyncedWal& wal) {
+  if (wal.bytes == 0) return {};
+  const std::string name = name_of(wal.file), path = directory.database_path() + "/" + name;
   std::uint64_t bytes = 0;
   const auto sized = fs.GetFileSize(path, {}, &bytes, nullptr);
-  if (bytes >= mark.wal.bytes) return {};
+  if (bytes >= wal.bytes) return {};
   if (!sized.ok() && !sized.IsNotFound() && !sized.IsPathNotFound())
     return rocksdb_error(sized, "determine the size of " + path);
-  // After a flush, the file becomes a segment, which can be freed before the next mark is synced.
-  const auto names = list_wal_files(fs, directory.database_path());
-  ANDYX_TRY(names);
-  if ((!names->empty() && number_order(names->back()) > number_order(name)) ||
-      fs.FileExists(directory.segments_path() + "/" + name, {}, nullptr).ok())
-    return {};
+  // After a flush, the file becomes a segment, which can be freed.
+  if (fs.FileExists(directory.segments_path() + "/" + name, {}, nullptr).ok()) return {};
+  const auto unflushed = first_unflushed_wal(fs, directory.database_path());
+  ANDYX_TRY(unflushed);
+  if (wal.file < *unflushed) return {};
+  return lacks_wal(path, sized.ok());
+}
+
+std::unexpected<Error> lacks_wal(const std::string& path, bool exists) {
   return fail(
       ErrorCode::kDataLoss,
-      path + (sized.ok() ? " is incomplete" : " is missing") + ", and it has the newest messages",
+      path + (exists ? " is incomplete" : " is missing") +
+          ", and it has some of the newest messages",
       "Put the whole file back, and start the node. If it is lost, start the node once with --accept-data-loss, which fetches what other replicas have, and gives up the rest permanently.");
 }
 

@@ -26,10 +26,12 @@ struct WalRepair {
   bool may_lack_appends = false;  // Otherwise, the lost records had only copies and rows.
 };
 
-// Fails with kDataLoss if the live WAL is missing, or is shorter than it was at the mark. Once
-// RocksDB has opened without it, putting the file back no longer helps.
+// Fails with kDataLoss if the WAL has not been flushed, and is missing or shorter than was synced.
+// Once RocksDB has opened without it, putting the file back no longer helps.
 Status check_wal_is_complete(rocksdb::FileSystem& fs, const DataDirectory& directory,
-                             const Mark& mark);
+                             const SyncedWal& wal);
+// Returns that error for the file at `path`.
+std::unexpected<Error> lacks_wal(const std::string& path, bool exists);
 
 // `mark`: nothing where it is damaged: then all counts as acknowledged.
 Result<WalRepair> repair_wal_files(rocksdb::FileSystem& fs, DataDirectory& directory,

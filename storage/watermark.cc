@@ -47,17 +47,17 @@ constexpr std::size_t kEndBytes = sizeof(LogId) + sizeof(Offset);
 
 // At the end of the sector. Versions before 0.6.0 ignore it, and write zeros there.
 struct WalTrailer {
-  SyncedWal wal;
-  std::uint64_t checksum = XXH3_64bits(&wal, sizeof wal);
+  SyncedWals wals;
+  std::uint64_t checksum = XXH3_64bits(wals.data(), sizeof wals);
 };
 constexpr std::size_t kTrailerAt = kSlotBytes - sizeof(WalTrailer);
 static_assert(kMarkBytes + sizeof(EndsHead) + RecentEnds::kMost * kEndBytes <= kTrailerAt);
 
-SyncedWal decode_trailer(std::string_view after_mark) {
+SyncedWals decode_trailer(std::string_view after_mark) {
   WalTrailer stored{};
   if (after_mark.size() != kSlotBytes - kMarkBytes) return {};
   std::memcpy(&stored, after_mark.data() + kTrailerAt - kMarkBytes, sizeof stored);
-  return stored.checksum == WalTrailer{stored.wal}.checksum ? stored.wal : SyncedWal{};
+  return stored.checksum == WalTrailer{stored.wals}.checksum ? stored.wals : SyncedWals{};
 }
 
 std::string encode(const RecentEnds& ends) {
@@ -190,7 +190,8 @@ Result<MarkFound> Watermark::load(rocksdb::FileSystem& fs, const std::string& pa
                     files::copy_path(path));
   }
   found.mark = to_mark(*newest.newest);
-  found.mark.wal = decode_trailer(newest.ends);
+  found.wals = decode_trailer(newest.ends);
+  found.mark.wal = found.wals.front();
   decode_ends(newest.ends, found);
   return found;
 }
@@ -232,7 +233,9 @@ Status Watermark::publish(const Mark& mark, const RecentEnds& ends) {
   slot.checksum = checksum_of(slot);
   std::string bytes = std::string(reinterpret_cast<const char*>(&slot), kMarkBytes) + encode(ends);
   bytes.resize(kSlotBytes);  // a part of a sector that cannot be read could not be written
-  const WalTrailer trailer{mark.wal};
+  if (mark.wal.file != wals_.front().file) std::shift_right(wals_.begin(), wals_.end(), 1);
+  wals_.front() = mark.wal;
+  const WalTrailer trailer{mark.clean_stop || !mark.fsync ? SyncedWals{} : wals_};
   std::memcpy(bytes.data() + kTrailerAt, &trailer, sizeof trailer);
   const std::size_t next = next_;
   const auto status = files_[next]->Write(0, bytes, rocksdb::IOOptions(), nullptr);

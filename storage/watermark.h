@@ -37,6 +37,10 @@ struct SyncedWal {
   std::uint64_t file = 0, bytes = 0;
 };
 
+// The last files that marks have named since the start, the newest first. There are more of them
+// than can be unflushed.
+using SyncedWals = std::array<SyncedWal, 8>;
+
 struct Mark {
   Round round;
   bool clean_stop = false;
@@ -46,6 +50,7 @@ struct Mark {
 
 struct MarkFound {
   Mark mark;
+  SyncedWals wals{};
   std::vector<LogEnd> ends;
   // Logs that are not among `ends` may have been written to up to this round.
   std::uint64_t complete_after = ~std::uint64_t{0};
@@ -72,6 +77,7 @@ class Watermark {
   std::atomic<std::size_t> next_{0};  // the file that does not have the newest mark
   std::atomic<bool> dirty_{false};
   std::mutex sync_mutex_;
+  SyncedWals wals_{};
 };
 
 }  // namespace andyx::storage

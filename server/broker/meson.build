@@ -84,6 +84,7 @@ broker_sources = files(
   'memory/memory_governor.cc',
   'replica/abort_repair.cc',
   'replica/healing.cc',
+  'replica/lost_return.cc',
   'replica/mirror_queue.cc',
   'replica/partition.cc',
   'replica/retention.cc',

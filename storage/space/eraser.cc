@@ -10,6 +10,7 @@
 
 #include "protocol/base/try.h"
 #include "storage/background_budget.h"
+#include "storage/lost_originals.h"
 #include "storage/space/copier.h"
 #include "storage/space/live_data.h"
 #include "storage/space/segment_eraser.h"
@@ -184,6 +185,8 @@ Result<milliseconds> Eraser::erase_some() {
 }
 
 Status Eraser::erase(Generation generation, const Sealed& sealed, std::uint64_t live_bytes) {
+  const auto originals = originals_in(parts_.database, generation);
+  ANDYX_TRY(originals);
   const auto places = live_places(parts_, generation);
   ANDYX_TRY(places);
   Segments& segments = parts_.database.segments();
@@ -206,6 +209,8 @@ Status Eraser::erase(Generation generation, const Sealed& sealed, std::uint64_t 
     const auto live = std::ranges::equal_range(*places, file, {}, &Place::file);
     ANDYX_TRY(erase_gaps(segments, file, gaps_to_erase(live, bytes), rest_, status_.written_bytes));
   }
+  // The counter does not change when originals are removed, so each pass must come back.
+  if (!originals->empty()) return {};
   return parts_.writer.call([&writer = parts_.writer, generation, live_bytes] {
     RoundBatch batch;
     batch.index.erased_at[generation] = live_bytes;
@@ -220,6 +225,7 @@ Status Eraser::copy(Generation generation) {
   const std::uint64_t before = parts_.writer.counters().copied_bytes;
   ANDYX_TRY(Copier(parts_).empty({&generation, 1}, rest_));
   status_.written_bytes += parts_.writer.counters().copied_bytes - before;
+  ANDYX_TRY(sweep_originals(parts_, generation));  // They would keep the deleted batches on disk.
   const auto left = parts_.database.runs_of(generation);
   ANDYX_TRY(left);
   if (std::ranges::none_of(*left, [this](const RunRow& row) { return is_live(parts_.table, row); }))

@@ -6,6 +6,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "storage/live_blocks.h"
+#include "storage/lost_originals.h"
 #include "storage/space/copier.h"
 #include "storage/space/live_data.h"
 
@@ -58,7 +59,20 @@ std::uint64_t GenerationKeeper::held_bytes() const {
   return std::max(dead_bytes_of(waiting.sources), waiting.copied_bytes);
 }
 
+Status GenerationKeeper::release_originals() {
+  ANDYX_TRY(sweep_originals(parts_));
+  for (const Generation generation : std::set(with_originals_)) {
+    const auto originals = originals_in(parts_.database, generation);
+    ANDYX_TRY(originals);
+    if (!originals->empty()) continue;
+    with_originals_.erase(generation);
+    measure(generation);
+  }
+  return {};
+}
+
 Result<bool> GenerationKeeper::delete_dead() {
+  const Status released = release_originals();
   update_ledger();
   for (const Generation source : sorted_sources_.release(flushed_through_)) {
     replaced_in_.insert(source);
@@ -73,6 +87,7 @@ Result<bool> GenerationKeeper::delete_dead() {
   const Status forgotten = forget(dead);
   ANDYX_TRY(delete_dead_segments());
   ANDYX_TRY(forgotten);
+  ANDYX_TRY(released);
   return dead.size() == kGenerationsPerStep;
 }
 
@@ -90,6 +105,15 @@ Status GenerationKeeper::forget(const std::vector<Generation>& generations) {
     if (!left || std::ranges::any_of(
                      *left, [this](const RunRow& row) { return is_live(parts_.table, row); }))
       continue;
+    if (const auto originals = originals_in(parts_.database, generation);
+        !originals || !originals->empty()) {
+      if (!with_originals_.insert(generation).second) continue;
+      measure(generation);
+      if (const auto punched = punch(generation); !punched)
+        checked = std::unexpected(punched.error());
+      ledger_.remove(generation);
+      continue;
+    }
     for (const auto& [log, run] : *left) rows.delete_index_row(run_key(generation, log, run.first));
     rows.delete_sealed(generation);
     batch->index.forgotten.push_back(generation);

@@ -47,6 +47,7 @@ class GenerationKeeper {
   Status copy(const std::vector<Generation>& sources);
   Result<bool> punch(Generation generation);
   Status forget(const std::vector<Generation>& generations);
+  Status release_originals();
   Status delete_dead_segments();
 
   const ShardParts parts_;
@@ -59,6 +60,7 @@ class GenerationKeeper {
   bool had_room_ = true;
   // These have at most one entry per generation or segment.
   std::set<Generation> replaced_in_;
+  std::set<Generation> with_originals_;  // dead, except for the originals of lost batches
   std::map<Generation, std::uint64_t> punched_at_;  // the bytes that it needed then
   std::set<FileNumber> maybe_dead_;
 };

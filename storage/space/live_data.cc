@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "protocol/base/try.h"
+#include "storage/lost_originals.h"
 
 namespace andyx::storage {
 
@@ -28,8 +29,17 @@ Result<std::vector<Place>> live_places(const ShardParts& parts, Generation gener
       if (place) places.push_back(*place);
     }));
   }
+  // These are read last, because a run can become an original meanwhile.
+  const auto originals = originals_in(parts.database, generation);
+  ANDYX_TRY(originals);
+  for (const auto& [log, run] : *originals) {
+    ANDYX_TRY(parts.database.visit_places(log, run, [&](Offset, const std::optional<Place>& place) {
+      if (place && parts.database.segments().has(place->file, 0)) places.push_back(*place);
+    }));
+  }
   std::ranges::sort(
       places, {}, [](const Place& place) { return std::tie(place.file, place.record, place.at); });
+  places.erase(std::ranges::unique(places).begin(), places.end());
   return places;
 }
 

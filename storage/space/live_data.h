@@ -10,8 +10,8 @@ namespace andyx::storage {
 
 bool is_live(const LogTable& table, const RunRow& row);
 
-// Returns the places of the live batches in the order of the files. It is durable that all other
-// batches are dead.
+// Returns the places of the live batches and the originals of lost ones, in the order of the files.
+// It is durable that all other batches are dead.
 Result<std::vector<Place>> live_places(const ShardParts& parts, Generation generation);
 
 }  // namespace andyx::storage

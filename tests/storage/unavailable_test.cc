@@ -5,6 +5,8 @@
 #include <fstream>
 #include <thread>
 
+#include "protocol/batch/lost_batch.h"
+#include "storage/database.h"
 #include "storage/files/bad_blocks.h"
 #include "storage/files/table_sum.h"
 #include "tests/storage/support/interleaved.h"
@@ -176,6 +178,134 @@ TEST_CASE_FIXTURE(Unavailable, "a batch that was compacted away does not replace
   kill_and_corrupt(8, 40, "!", batch::kHeaderBytes + 100);
   CHECK(shard->read(7, 40, 1).error().code == ErrorCode::kCorrupt);
   CHECK(shard->read_lost(7, 40, 1).error().code == ErrorCode::kCorrupt);
+}
+
+// The offsets 40 to 43 of log 7 are corrupt, and become one lost batch.
+struct GivenUp : Unavailable {
+  static std::vector<SharedBytes> lost_batch() {
+    return batch::make_lost_batches(40, 44, 1, 1'000);
+  }
+  void flip() const {
+    for (const Offset base : {40, 42}) flip_in("", 7, base);
+  }
+  // Afterwards, nothing else keeps their generation.
+  void give_up() {
+    for (const Offset base : {40, 42}) REQUIRE_FALSE(shard->read(7, base, 1));
+    REQUIRE(shard->restore(7, lost_batch()));
+    for (LogId log = 1; log <= kWideLogs; ++log)
+      REQUIRE(shard->advance_start(log, log == 7 ? 40 : end));
+    REQUIRE(shard->truncate(7, 44));
+    options.reclaims_space = true;
+    open();
+    REQUIRE(erase_now(*shard).error.empty());
+    CHECK_FALSE(is_on_disk(8, 40));
+    REQUIRE(is_on_disk(7, 40));
+  }
+  bool is_on_disk(LogId log, Offset base) const {
+    return any_file_contains(options.directory, payload_at(log, base, 0));
+  }
+};
+
+TEST_CASE_FIXTURE(GivenUp,
+                  "the originals of a lost batch outlast erasure and restarts, and can return") {
+  flip();
+  SUBCASE("in the open generation") {}
+  SUBCASE("in a sealed generation") { open(); }
+  SUBCASE("found by recovery") { reopen_as_killed(); }
+  give_up();
+  CHECK(shard->read_lost(7, 40, SIZE_MAX).error().go_on_at == 44);
+  flip();
+  reopen_as_killed();
+  REQUIRE(shard->replace({7, shard->read_lost(7, 40, SIZE_MAX).value()}, false));
+  CHECK(read_all(*shard, 7, 40, kWidePayload) == Offset{44});
+  CHECK(shard->read_lost(7, 40, 1).error().code == ErrorCode::kBadArgument);
+}
+
+TEST_CASE_FIXTURE(GivenUp, "the originals of a lost batch are deleted with its offsets") {
+  flip();
+  open();
+  const std::string segment = files_in(options.directory + "/segments", ".log").front();
+  give_up();
+  REQUIRE(std::filesystem::exists(segment));
+  SUBCASE("by retention") {
+    REQUIRE(shard->advance_start(7, 42));
+    erase_now(*shard);
+    CHECK_FALSE(is_on_disk(7, 40));
+    CHECK(is_on_disk(7, 42));
+    REQUIRE(shard->advance_start(7, 44));
+  }
+  SUBCASE("by a truncation") { REQUIRE(shard->truncate(7, 40)); }
+  SUBCASE("by a reset") { REQUIRE(shard->reset_log(7, 0, {})); }
+  SUBCASE("by a drop") { REQUIRE(shard->drop_log(7)); }
+  SUBCASE("by compaction") { REQUIRE(shard->replace({7, lost_batch()}, false)); }
+  CHECK(andyx::test::wait_until([&] { return !std::filesystem::exists(segment); }));
+}
+
+// Takes away a file that has the first batches of all logs.
+void check_start_waits_for(Interleaved& logs, const std::string& file) {
+  const std::string aside = logs.directory.file("aside");
+  std::filesystem::copy_file(file, aside);
+  bool is_put_back = true;
+  SUBCASE("it is missing") { std::filesystem::remove(file); }
+  SUBCASE("it is incomplete") { std::filesystem::resize_file(file, 30'000); }
+  SUBCASE("it is given up") { is_put_back = !std::filesystem::remove(file); }
+  for (int start = 0; start < 2; ++start) {
+    const auto opened = open_rocksdb_shard(logs.options);
+    REQUIRE_FALSE(opened);
+    CHECK(opened.error().code == ErrorCode::kDataLoss);
+    CHECK(opened.error().message.contains(file));
+  }
+  if (is_put_back) std::filesystem::rename(aside, file);
+  logs.options.accept_data_loss = !is_put_back;
+  logs.open();
+  logs.options.accept_data_loss = false;
+  logs.open();
+  if (is_put_back) return logs.check_intact();
+  for (LogId log = 1; log <= Interleaved::kWideLogs; ++log) {
+    CHECK(logs.shard->log_state(log).value().end_offset == logs.end);
+    CHECK(logs.shard->read_lost(log, 0, 1).error().code == ErrorCode::kCorrupt);
+  }
+}
+
+TEST_CASE_FIXTURE(Unavailable, "a start waits for the segment of an unsealed generation") {
+  copy_as_killed(options.directory, options.directory + "-killed");
+  options.directory += "-killed";
+  // A start that ends after RocksDB's own recovery has already moved the WAL.
+  REQUIRE(Database::open(rocksdb::FileSystem::Default(),
+                         {.path = options.directory + "/db",
+                          .segments_path = options.directory + "/segments",
+                          .generation_bytes = options.generation_bytes},
+                         {[](const std::string&) {}, [] {}, [] {}}));
+  check_start_waits_for(*this, files_in(options.directory + "/segments", ".log").back());
+}
+
+TEST_CASE_FIXTURE(Interleaved, "a start waits for the older of two live WALs") {
+  const auto faults = use_faults();
+  options.generation_bytes = 200'000;
+  options.sorts_generations = false;
+  open();
+  faults->hang_syncs(FileKind::kTable);
+  const std::uint32_t first = shard->status().generation;
+  while (shard->status().generation == first) append_rounds(1);
+  REQUIRE(append(*shard, kMarkerLog, 0, {}) == ErrorCode::kOk);
+  faults->wait_until_hanging();
+  copy_as_killed(options.directory, options.directory + "-killed");
+  faults->release();
+  options.directory += "-killed";
+  disk = nullptr;
+  const auto wals = files_in(options.directory + "/db", ".log");
+  REQUIRE(wals.size() == 2);
+  check_start_waits_for(*this, wals.front());
+}
+
+TEST_CASE_FIXTURE(Unavailable, "a start does not wait for a WAL that has been flushed and freed") {
+  for (LogId log = 1; log <= kWideLogs; ++log) REQUIRE(shard->drop_log(log));
+  const std::filesystem::path wal = files_in(options.directory + "/db", ".log").back();
+  erase_now(*shard);
+  REQUIRE_FALSE(std::filesystem::exists(wal));
+  REQUIRE_FALSE(
+      std::filesystem::exists(options.directory + "/segments/" + wal.filename().string()));
+  reopen_as_killed();
 }
 
 }  // namespace

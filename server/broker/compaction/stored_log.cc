@@ -88,7 +88,17 @@ Result<std::vector<CompactedLog::Extent>> StoredLog::extents(Offset from, Offset
 }
 
 Result<std::vector<SharedBytes>> StoredLog::read(Offset from, std::size_t max_bytes) {
-  return LogSource(shard_, data_log(partition_)).read_in_background(from, max_bytes);
+  auto batches = LogSource(shard_, data_log(partition_)).read_in_background(from, max_bytes);
+  ANDYX_TRY(batches);
+  // The corrupt originals of a lost batch may have the values of deleted keys. Writing it again
+  // frees them.
+  for (const SharedBytes& bytes : *batches) {
+    const batch::Header header = *batch::read_header(bytes.span());
+    if (!header.lost()) continue;
+    const auto originals = shard_.read_lost(data_log(partition_), header.base_offset, 1);
+    if (originals || originals.error().go_on_at != 0) ANDYX_TRY(replace({bytes}, {}));
+  }
+  return batches;
 }
 
 Result<AbortedTransactions> StoredLog::aborted(Offset from, Offset to) {

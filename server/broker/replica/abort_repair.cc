@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base/try.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/replica/partition.h"
 #include "server/broker/source/log_source.h"
@@ -38,11 +39,14 @@ Result<std::optional<AbortRow>> corrected_row(const storage::StorageShard& shard
   return row == stored ? std::nullopt : std::optional(row);
 }
 
-// Reads `repaired`, and then the log up to `to`, until each transaction has ended.
-Status correct_abort_rows(storage::StorageShard& shard, PartitionId id,
-                          std::vector<SharedBytes> repaired, Offset to, RepairedTransactions open) {
+// Reads `repaired`, and then the log up to `to`, until each transaction has ended. Returns the
+// first offset of those whose marker it has not found, or kNoOffset.
+Result<Offset> correct_abort_rows(storage::StorageShard& shard, PartitionId id,
+                                  std::vector<SharedBytes> repaired, Offset to,
+                                  RepairedTransactions open, std::size_t max_bytes = SIZE_MAX) {
+  Offset undecided = kNoOffset;
   std::vector<storage::StatePut> puts;
-  for (Offset from = 0; !open.empty() && from < to;) {
+  for (Offset from = 0; !open.empty() && from < to && max_bytes > 0;) {
     const auto batches = repaired.empty()
                              ? LogSource(shard, data_log(id)).read(from, limits::kMaxReadBytes)
                              : Result<std::vector<SharedBytes>>(std::exchange(repaired, {}));
@@ -55,12 +59,16 @@ Status correct_abort_rows(storage::StorageShard& shard, PartitionId id,
     for (const SharedBytes& bytes : *batches) {
       const batch::Header header = *batch::read_header(bytes.span());
       from = header.end_offset();
+      max_bytes -= std::min(max_bytes, bytes.size());
       if (!header.is_marker()) continue;
       const auto own =
           open.extract({header.producer_id, static_cast<std::uint32_t>(header.sequence)});
       // The markers of the producer's earlier transactions are in another corrupt range.
       std::erase_if(open, [&](const auto& each) {
-        return each.first.first == header.producer_id && each.second < header.base_offset;
+        const bool is_earlier =
+            each.first.first == header.producer_id && each.second < header.base_offset;
+        if (is_earlier) undecided = std::min(undecided, each.second);
+        return is_earlier;
       });
       if (!header.is_abort_marker()) continue;
       const auto row = corrected_row(shard, id, header, own ? own.mapped() : kNoOffset, open);
@@ -71,10 +79,24 @@ Status correct_abort_rows(storage::StorageShard& shard, PartitionId id,
       }
     }
   }
-  return puts.empty() ? Status{} : write_durably(shard, std::move(puts));
+  if (!puts.empty()) ANDYX_TRY(write_durably(shard, std::move(puts)));
+  for (const auto& [transaction, offset] : open) undecided = std::min(undecided, offset);
+  return undecided;
 }
 
 }  // namespace
+
+Result<Offset> prepare_transactions_for_return(storage::StorageShard& shard, PartitionId id,
+                                               const std::vector<SharedBytes>& batches) {
+  constexpr std::size_t kMaxMarkerSearchBytes = 256 * limits::kMiB;  // A start waits for this.
+  RepairedTransactions open;
+  for (const SharedBytes& bytes : batches) {
+    const batch::Header header = *batch::read_header(bytes.span());
+    if (header.is_transactional() && !header.is_filler())
+      open.try_emplace({header.producer_id, header.transaction}, header.base_offset);
+  }
+  return correct_abort_rows(shard, id, batches, kNoOffset, std::move(open), kMaxMarkerSearchBytes);
+}
 
 void prepare_transactions_for_repair(Partition& partition, const std::vector<SharedBytes>& batches,
                                      StatusDone done) {
@@ -101,7 +123,8 @@ void prepare_transactions_for_repair(Partition& partition, const std::vector<Sha
   CoreLoop& loop = partition.loop();
   auto correct = [&loop, id = partition.id(), batches, to, open = std::move(open),
                   done = std::move(done)]() mutable {
-    Status status = correct_abort_rows(*loop.node().shard, id, batches, to, std::move(open));
+    const auto corrected = correct_abort_rows(*loop.node().shard, id, batches, to, std::move(open));
+    Status status = corrected ? Status() : std::unexpected(corrected.error());
     loop.net_loop().post(
         [done = std::move(done), status = std::move(status)]() mutable { done(status); });
   };

@@ -8,6 +8,7 @@
 
 #include "protocol/base/shared_bytes.h"
 #include "server/runtime/done.h"
+#include "storage/storage_shard.h"
 
 namespace andyx::server {
 
@@ -19,5 +20,11 @@ class Partition;
 // loop, possibly immediately.
 void prepare_transactions_for_repair(Partition& partition, const std::vector<SharedBytes>& batches,
                                      StatusDone done);
+
+// Corrects the same rows for consecutive batches without markers that will replace lost batches,
+// before the partition opens. Returns the offset of the first one whose transaction has no marker
+// in the log, or kNoOffset. Blocks.
+Result<Offset> prepare_transactions_for_return(storage::StorageShard& shard, PartitionId id,
+                                               const std::vector<SharedBytes>& batches);
 
 }  // namespace andyx::server

@@ -12,6 +12,7 @@
 #include "server/broker/log/partition_rows.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/loop/replication_control.h"
+#include "server/broker/replica/lost_return.h"
 #include "server/broker/replica/mirror_queue.h"
 #include "server/broker/subscription/partition_outputs.h"
 #include "server/core/batch/kafka_batch.h"
@@ -54,6 +55,36 @@ Result<LostMessages> read_lost_messages(const storage::StorageShard& shard, Part
   return *row ? LostMessages::decode(**row) : LostMessages();
 }
 
+// Returns an offset that is above all lost messages.
+Offset loss_end_of(const PartitionLog& partition) {
+  const auto& ranges = partition.lost_messages().ranges();
+  std::uint64_t listed = 0;
+  for (const OffsetRange& range : ranges) listed += range.last - range.first + 1;
+  if (listed < partition.lost_messages().count()) return partition.core().end_offset();
+  return ranges.empty() ? 0 : ranges.back().last + 1;
+}
+
+// Metadata from before this start could lack a replica. The coordinators of an internal topic have
+// continued without the lost records.
+void read_lost_again(const Node& node, const Topic& topic, const PartitionRecord& record,
+                     const ReplicationRecord& replication, LostMessages& lost) {
+  if (replication.replicas.size() != 1 ||
+      replication.replicas.front().incarnation != node.incarnation || topic.internal())
+    return;
+  const std::uint64_t before = lost.count();
+  if (const Status read = return_lost_messages(*node.shard, record.partition_id, lost); !read)
+    log::warn("could not check whether all lost messages are still corrupt",
+              {{"topic", topic.name.path()},
+               {"partition", record.index},
+               {"error", read.error().message}});
+  if (lost.count() < before)
+    log::warn("lost messages are readable again",
+              {{"topic", topic.name.path()},
+               {"partition", record.index},
+               {"messages", before - lost.count()},
+               {"remedy", "Reset the subscriptions and groups that have skipped them."}});
+}
+
 }  // namespace
 
 // ---- Opening ----
@@ -72,10 +103,12 @@ Result<std::shared_ptr<Partition>> Partition::open(LoopReplicas& owner, LoopSubs
   auto& shard = *shared.logs.replication.loop.node().shard;
   if (auto whole = finish_cut(shard, record.partition_id); !whole)
     return std::unexpected(whole.error());
-  auto recovered = recover_core(shard, record.partition_id, topic->effective.dedup_window_ms);
-  if (!recovered) return std::unexpected(recovered.error());
   auto lost = read_lost_messages(shard, record.partition_id);
   if (!lost) return std::unexpected(lost.error());
+  read_lost_again(shared.logs.replication.loop.node(), *topic, record, replication, *lost);
+  if (topic->effective.key_index) ANDYX_TRY(drop_outdated_key_index(shard, record.partition_id));
+  auto recovered = recover_core(shard, record.partition_id, topic->effective.dedup_window_ms);
+  if (!recovered) return std::unexpected(recovered.error());
   const auto aborts = AbortIndex::recover(shard, record.partition_id);
   if (!aborts) return std::unexpected(aborts.error());
   auto partition = std::make_shared<Partition>(
@@ -391,7 +424,7 @@ void Partition::adopt(const ReplicationRecord& record) {
   record_ = record;
   if (has_stranded_consumers()) watch();
   if (role_ == Role::kReplica && has_changed) reader_.fail_parked(not_main());
-  if (knows_this_start()) sole_copy_.update(!replicated(), shared_from_this());
+  if (knows_this_start()) sole_copy_.update(!replicated(), loss_end_of(*this), shared_from_this());
   if (replicated() && is_main()) core_.commits_by_set(core_.committed_offset());
   if (is_main()) {
     log_.image_moved(record_);
@@ -576,7 +609,7 @@ void Partition::consider_growth() {
 
 void Partition::send_proposal(const SetProposal& proposal) {
   if (grows(record_, proposal) && sole_copy_.noted())  // comes again
-    return sole_copy_.update(!replicated(), shared_from_this());
+    return sole_copy_.update(!replicated(), loss_end_of(*this), shared_from_this());
   if (auto* control = loop_.node().replication)
     control->propose_in_sync(topic_id_, index_, proposal);
 }

@@ -23,7 +23,10 @@ class SoleCopy {
   Status recover();  // blocks
   bool noted() const { return noted_; }
   // Brings the disk up to date; `keep` lives as long as that takes. May be called again and again.
-  void update(bool alone, std::shared_ptr<void> keep);
+  void update(bool alone, Offset loss_end, std::shared_ptr<void> keep);
+  // Returns `loss_end` as of when this became the only replica, or kNoOffset if it is not. Former
+  // replicas can have the lost batches below it. Blocks.
+  static Result<Offset> read_shared_loss_end(const storage::StorageShard& shard, PartitionId id);
 
  private:
   LoopReplication& shared_;

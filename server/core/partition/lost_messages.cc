@@ -39,6 +39,17 @@ bool LostMessages::add(Offset from, Offset to) {
   return true;
 }
 
+void LostMessages::remove(Offset from, Offset to) {
+  count_ -= std::min(count_, to - from);
+  std::vector<OffsetRange> rest;
+  for (const OffsetRange& range : ranges_) {
+    if (range.first < from) rest.push_back({range.first, std::min(range.last, from - 1)});
+    if (range.last >= to) rest.push_back({std::max(range.first, to), range.last});
+  }
+  if (rest.size() > kMaxRanges) rest.pop_back();
+  ranges_ = std::move(rest);
+}
+
 void LostMessages::cut(Offset end) {
   while (!ranges_.empty() && ranges_.back().last >= end) {
     OffsetRange& last = ranges_.back();

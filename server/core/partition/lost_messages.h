@@ -22,6 +22,9 @@ class LostMessages {
   // not known. False: all were.
   bool add(Offset from, Offset to);
 
+  // Removes [from, to), all of which have been counted.
+  void remove(Offset from, Offset to);
+
   // The log ends there now: what lies behind is given to others.
   void cut(Offset end);
 

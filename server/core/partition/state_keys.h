@@ -34,6 +34,8 @@ inline std::string epochs_row_key(PartitionId id, bool internal) {
 inline std::string cut_note_key(PartitionId id) { return state_key('c', id); }
 // Of messages that are gone from every copy (server/core/partition/lost_messages.h).
 inline std::string lost_messages_key(PartitionId id) { return state_key('l', id); }
+// The seed of a key index that may lack returned messages (server/broker/replica/lost_return.h).
+inline std::string outdated_key_index_key(PartitionId id) { return state_key('K', id); }
 // This node has the only copy (server/broker/replication/sole_copy.h).
 inline std::string sole_copy_key(PartitionId id) { return state_key('o', id); }
 inline std::string cursor_snapshot_key(PartitionId id) { return state_key('s', id); }

@@ -1,0 +1,150 @@
+#include "server/broker/replica/lost_return.h"
+
+#include <algorithm>
+#include <cassert>
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "protocol/base/try.h"
+#include "protocol/batch/lost_batch.h"
+#include "protocol/net/environment.h"
+#include "server/broker/loop/log_ids.h"
+#include "server/broker/replica/abort_repair.h"
+#include "server/broker/replication/replicated_log.h"
+#include "server/broker/replication/sole_copy.h"
+#include "server/core/batch/batch_editor.h"
+#include "server/core/partition/state_keys.h"
+
+namespace andyx::server {
+namespace {
+
+// Bad sectors are slow to read, and must not delay every start for long.
+constexpr std::chrono::seconds kMaxTimeWithoutReturn(2);
+
+Offset end_of_batch(const SharedBytes& bytes) {
+  return batch::read_header(bytes.span())->end_offset();
+}
+
+// Returns the header of the lost batch that has `offset`, or nothing if another batch has it.
+Result<std::optional<batch::Header>> lost_batch_at(storage::StorageShard& shard, storage::LogId log,
+                                                   Offset offset) {
+  const auto read = shard.read(log, offset, 1);
+  if (!read && read.error().code != ErrorCode::kCorrupt) ANDYX_TRY(read);
+  if (!read || read->empty()) return std::nullopt;
+  const batch::Header header = *batch::read_header(read->front().span());
+  return header.lost() ? std::optional(header) : std::nullopt;
+}
+
+// Replaces the lost batches from `first` to `last`. What `originals` do not cover stays lost.
+Status replace_lost_batches(storage::StorageShard& shard, PartitionId id,
+                            const batch::Header& first, const batch::Header& last,
+                            const std::vector<SharedBytes>& originals, LostMessages& lost) {
+  const Offset from = batch::read_header(originals.front().span())->base_offset;
+  const batch::Header newest = *batch::read_header(originals.back().span());
+  assert(first.base_offset <= from && newest.end_offset() <= last.end_offset());
+  storage::Replacement replacement{.log = data_log(id)};
+  std::vector<SharedBytes>& batches = replacement.batches;
+  if (first.base_offset < from)
+    batches =
+        batch::make_lost_batches(first.base_offset, from, first.main_epoch, first.append_time_us);
+  batches.insert(batches.end(), originals.begin(), originals.end());
+  if (newest.end_offset() < last.end_offset())
+    batches.push_back(batch::make_lost_batches(newest.end_offset(), last.end_offset(),
+                                               last.main_epoch, newest.append_time_us)
+                          .front());
+
+  LostMessages rest = lost;
+  rest.remove(from, newest.end_offset());
+  replacement.puts.push_back({storage::Table::kCursor, lost_messages_key(id), rest.encode()});
+  const auto index = shard.read_key_index(data_log(id), {});
+  ANDYX_TRY(index);
+  if (index->head.seed != 0)
+    replacement.puts.push_back(
+        {storage::Table::kCursor, outdated_key_index_key(id), std::to_string(index->head.seed)});
+  ANDYX_TRY(shard.replace(std::move(replacement), false));
+  lost = std::move(rest);
+  return {};
+}
+
+// Stores as many of the first `originals` as can return, and returns the offset at which to
+// continue.
+Result<Offset> return_first_originals(storage::StorageShard& shard, PartitionId id, Offset from,
+                                      std::vector<SharedBytes> originals, LostMessages& lost) {
+  const batch::Header oldest = *batch::read_header(originals.front().span());
+  const auto first = lost_batch_at(shard, data_log(id), std::max(from, oldest.base_offset));
+  ANDYX_TRY(first);
+  // An older version can have truncated the log without removing the originals.
+  if (!*first || (*first)->main_epoch != oldest.main_epoch) return oldest.end_offset();
+  if (oldest.base_offset < (*first)->base_offset) {  // The log started inside it.
+    auto part = batch::batch_part(originals.front(), (*first)->base_offset, oldest.end_offset());
+    ANDYX_TRY(part);
+    originals.front() = std::move(*part);
+  }
+  // A marker stays lost, because the main may since have ended its transaction in another way.
+  const auto ends_step = [&](const SharedBytes& bytes) {
+    const batch::Header header = *batch::read_header(bytes.span());
+    return header.lost() || header.is_marker() || header.base_offset >= (*first)->end_offset();
+  };
+  originals.erase(std::ranges::find_if(originals, ends_step), originals.end());
+  const auto undecided = prepare_transactions_for_return(shard, id, originals);
+  ANDYX_TRY(undecided);
+  std::erase_if(originals,
+                [&](const SharedBytes& bytes) { return end_of_batch(bytes) > *undecided; });
+  if (originals.empty()) return oldest.end_offset();
+
+  const Offset to = end_of_batch(originals.back());
+  const auto last = lost_batch_at(shard, data_log(id), to - 1);
+  ANDYX_TRY(last);
+  if (*last) ANDYX_TRY(replace_lost_batches(shard, id, **first, **last, originals, lost));
+  return to;
+}
+
+}  // namespace
+
+Status return_lost_messages(storage::StorageShard& shard, PartitionId id, LostMessages& lost) {
+  const auto state = shard.log_state(data_log(id));
+  if (lost.count() == 0 || !state) return {};
+  const auto shared_end = SoleCopy::read_shared_loss_end(shard, id);
+  ANDYX_TRY(shared_end);
+  // Below the reach of compaction, a message could bring back a deleted key.
+  const auto marks = ReplicatedLog::read_marks(shard, id);
+  ANDYX_TRY(marks);
+  const Offset lowest = std::max(*shared_end, marks->reach);
+  net::Instant returned = net::steady_now();
+  for (Offset from = std::max(state->start_offset, lowest); from < state->end_offset;) {
+    if (net::steady_now() > returned + kMaxTimeWithoutReturn)
+      return fail(ErrorCode::kTimedOut, "reading the corrupt batches takes too long");
+    auto originals = shard.read_lost(data_log(id), from, limits::kMiB);
+    if (!originals) {
+      const Error& error = originals.error();
+      if (error.code == ErrorCode::kIo) ANDYX_TRY(originals);
+      if (error.go_on_at <= from) break;
+      from = error.go_on_at;
+    } else if (batch::read_header(originals->front().span())->base_offset < lowest) {
+      from = end_of_batch(originals->front());
+    } else {
+      const std::uint64_t before = lost.count();
+      const auto next = return_first_originals(shard, id, from, std::move(*originals), lost);
+      // The reclaimer catches up with the earlier steps while this one is repeated.
+      if (!next && next.error().code == ErrorCode::kOverloaded) continue;
+      ANDYX_TRY(next);
+      assert(*next > from);
+      from = *next;
+      if (lost.count() < before) returned = net::steady_now();
+    }
+  }
+  return {};
+}
+
+Status drop_outdated_key_index(storage::StorageShard& shard, PartitionId id) {
+  const auto seed = shard.get(storage::Table::kCursor, outdated_key_index_key(id));
+  ANDYX_TRY(seed);
+  if (!*seed) return {};
+  const auto index = shard.read_key_index(data_log(id), {});
+  if (!index || std::to_string(index->head.seed) == **seed)
+    ANDYX_TRY(shard.write_key_index(data_log(id), {}));
+  return {};
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,19 @@
+// Puts messages back in the place of their lost batches if the disk can read them again. See
+// "Repairing corrupt data" in docs/internals/replication.md.
+//
+// Thread: the partition's loop, before the partition recovers its state from the log. Blocks.
+#pragma once
+
+#include "server/core/partition/lost_messages.h"
+#include "storage/storage_shard.h"
+
+namespace andyx::server {
+
+// Call it only for the only replica. Updates `lost` and its row. What an error leaves is
+// consistent.
+Status return_lost_messages(storage::StorageShard& shard, PartitionId id, LostMessages& lost);
+
+// Deletes a key index that predates a return. A crash can undo that, so each start repeats it.
+Status drop_outdated_key_index(storage::StorageShard& shard, PartitionId id);
+
+}  // namespace andyx::server
