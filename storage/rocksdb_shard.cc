@@ -319,7 +319,8 @@ ShardStatus RocksdbShard::status() const {
       .index_reads = core_->table().index().reads(),
       .index_cache_bytes = core_->database().cache_bytes() + keys.memory_bytes,
       .erasure = core_->reclaimer().erasure_status(),
-      .sorting = core_->sorter().status()};
+      .sorting = core_->sorter().status(),
+      .reclaiming = core_->reclaimer().status()};
   if (health.fenced()) {
     status.state = "failed: " + health.reason();
     status.error = ErrorCode::kStorageFailed;

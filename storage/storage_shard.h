@@ -25,6 +25,7 @@
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
+#include "protocol/base/work_progress.h"
 #include "storage/key_index.h"
 
 namespace andyx::storage {
@@ -139,6 +140,13 @@ struct SortingStatus {
   std::string error{};                // why the last of them was abandoned
 };
 
+struct ReclaimStatus {
+  static constexpr WorkLimits kLimits{.failing_ms = 30'000, .waiting_ms = 600'000};
+
+  std::uint64_t stalled_ms = 0;  // see WorkProgress
+  std::string error{};
+};
+
 struct ShardStatus {
   std::string state;  // "serving", "disk full", "failed: …"
   ErrorCode error = ErrorCode::kOk;
@@ -169,6 +177,7 @@ struct ShardStatus {
   std::uint64_t index_cache_bytes = 0;
   ErasureStatus erasure{};
   SortingStatus sorting{};
+  ReclaimStatus reclaiming{};
 };
 
 class StorageShard {
@@ -221,7 +230,8 @@ class StorageShard {
   // Reads a lost range again, from the disk. Returns the batches from `from` on if they are intact
   // after all; they stay lost until restore(). kCorrupt confirms the loss, and kDataLoss means that
   // their file is missing. Both apply up to Error::go_on_at, or to the whole range if that is 0.
-  // After any other error, nothing is known. Blocks.
+  // After any other error, nothing is known. It also reads the bytes that lost batches have
+  // replaced (lost_originals.h). Blocks.
   virtual Result<std::vector<SharedBytes>> read_lost(LogId /*log*/, Offset /*from*/,
                                                      std::size_t /*max_bytes*/) {
     return fail(ErrorCode::kCorrupt, "this shard keeps nothing of a lost range");
@@ -232,8 +242,8 @@ class StorageShard {
   virtual Status restore(LogId log, std::vector<SharedBytes> batches) = 0;
   // Replaces durable batches and writes the puts, atomically; durable when it returns. The range
   // must begin and end at batch boundaries (kBadArgument), be in the log (kOffsetOutOfRange), and
-  // be intact (kCorrupt). Only the first batch may begin below the start. A concurrent read returns
-  // old batches or new ones. Blocks.
+  // be intact (kCorrupt). Only the first batch, and a lost batch before it, may begin below the
+  // start. A concurrent read returns old batches or new ones. Blocks.
   //
   // kOverloaded means that the space of earlier replacements must be freed first, so retry shortly.
   // If `cancelled` is set before a call of truncate(), reset_log() or restore(), the replacement

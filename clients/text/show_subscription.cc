@@ -150,7 +150,9 @@ using Reasons = std::map<std::string, std::vector<std::uint32_t>>;
 Reasons blocked_by(const client::SubscriptionInfo& subscription) {
   Reasons reasons;
   for (const auto& p : subscription.partitions) {
-    const bool hides_lag = !is_reported(p) || blocked_reason(p.blocked).code == "open_transaction";
+    const std::string_view code = blocked_reason(p.blocked).code;
+    const bool hides_lag =
+        !is_reported(p) || code == "open_transaction" || code == "awaiting_outputs";
     if (!p.blocked.empty() && (p.lag_messages > 0 || hides_lag))
       reasons[p.blocked].push_back(p.partition);
   }

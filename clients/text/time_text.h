@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/base/duration_text.h"
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
 
@@ -30,8 +31,7 @@ void append_time(std::string& out, TimeUs time_us);
 // `2024-03-01T11:30:00Z`: for tables.
 std::string format_time_s(TimeUs time_us);
 
-// `1.5s`, `3m20s`, `4h10m`, `2d4h`: for columns of tables.
-std::string short_duration_ms(std::uint64_t duration_ms);
+using andyx::short_duration_ms;
 
 // `1.5 s`, `3 min 20 s`, `2 d 4 h`: for sentences.
 std::string format_duration_ms(std::uint64_t duration_ms);

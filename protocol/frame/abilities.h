@@ -29,8 +29,9 @@ inline constexpr std::uint64_t kKnowsMirroring = kAnswersDiskCommands;
 // KeyRead, the conditions of Produce, and the outputs of Answer.
 inline constexpr std::uint64_t kKnowsKeys = 1U << 12U;
 inline constexpr std::uint64_t kVerifiesBackups = 1U << 13U;  // BackupCreate.verify
+inline constexpr std::uint64_t kListsProblems = 1U << 14U;    // ProblemList and ProblemMute
 
 // The abilities of this version, except for kTakesSecret, which depends on the configuration.
-inline constexpr std::uint64_t kCurrentAbilities = ((kVerifiesBackups << 1U) - 1) & ~kTakesSecret;
+inline constexpr std::uint64_t kCurrentAbilities = ((kListsProblems << 1U) - 1) & ~kTakesSecret;
 
 }  // namespace andyx

@@ -138,9 +138,14 @@ void survey_topics(Admitted<Action::kOverview> admitted, std::vector<TopicId> to
     const auto topic = session.image().find_topic(id);
     return !topic || !session.access().shows(session, *topic);
   });
+  collect_survey(admitted.loop(), std::move(topics), with_readers, std::move(done));
+}
+
+void collect_survey(CoreLoop& here, std::vector<TopicId> topics, bool with_readers,
+                    Done<SharedSurvey> done) {
   std::ranges::sort(topics);
   topics.erase(std::ranges::unique(topics).begin(), topics.end());
-  collect_activity(admitted.loop(), {.topics = std::move(topics), .with_readers = with_readers},
+  collect_activity(here, {.topics = std::move(topics), .with_readers = with_readers},
                    [done = std::move(done)](const ActivityReports& found) mutable {
                      auto survey = std::make_shared<TopicSurvey>();
                      for (const auto& [node, report] : found) {

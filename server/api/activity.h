@@ -50,5 +50,8 @@ using SharedSurvey = std::shared_ptr<const TopicSurvey>;
 // Omits the topics that the session may not see.
 void survey_topics(Admitted<Action::kOverview> admitted, std::vector<TopicId> topics,
                    bool with_readers, Done<SharedSurvey> done);
+// Does the same for the server itself, and omits nothing.
+void collect_survey(CoreLoop& here, std::vector<TopicId> topics, bool with_readers,
+                    Done<SharedSurvey> done);
 
 }  // namespace andyx::server

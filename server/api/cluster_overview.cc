@@ -103,8 +103,7 @@ ClusterOverview overview_of(CoreLoop& here, Members members, std::string silence
 }
 
 // Returns the controller, which can be this node, or why it cannot be asked.
-std::expected<NodeId, std::string> controller_to_ask(Session& session) {
-  const Node& node = session.loop().node();
+std::expected<NodeId, std::string> controller_to_ask(const Node& node, bool is_forwarded) {
   if (node.controller->leading()) return node.config.node_id;
   // The controller's response would hide that this node does not serve clients.
   if (node.hold.reason())
@@ -112,8 +111,7 @@ std::expected<NodeId, std::string> controller_to_ask(Session& session) {
   const NodeId to = node.controller->leader();
   if (to == 0 || to == node.config.node_id)
     return std::unexpected("no controller has been elected, or the new one is not ready yet");
-  if (session.node_id() != 0)
-    return std::unexpected("node " + std::to_string(to) + " is now the controller");
+  if (is_forwarded) return std::unexpected("node " + std::to_string(to) + " is now the controller");
   return to;
 }
 
@@ -122,12 +120,9 @@ SafeToStop unsafe_without_controller(const std::string& silence) {
   return {.safe = false, .why = "the controller did not respond: " + silence};
 }
 
-}  // namespace
-
-void look_at_cluster(Admitted<Action::kClusterStatus> admitted,
-                     std::move_only_function<void(const NodeFrame&)> relayed,
-                     std::move_only_function<void(const ClusterOverview&)> here) {
-  CoreLoop& loop = admitted.loop();
+void query_cluster(CoreLoop& loop, bool is_forwarded,
+                   std::move_only_function<void(const NodeFrame&)> relayed,
+                   std::move_only_function<void(const ClusterOverview&)> here) {
   // `silence` says why the controller does not respond, and is empty if this is the controller.
   auto locally = [&loop, show = std::move(here)](std::string silence) mutable {
     with_members(
@@ -135,7 +130,7 @@ void look_at_cluster(Admitted<Action::kClusterStatus> admitted,
           then(overview_of(loop, std::move(members), std::move(why)));
         });
   };
-  const auto to = controller_to_ask(admitted.session());
+  const auto to = controller_to_ask(loop.node(), is_forwarded);
   if (!to || *to == loop.node_id()) return locally(to ? std::string() : to.error());
   ask_cluster_status(loop, *to,
                      [node = *to, relay = std::move(relayed),
@@ -143,6 +138,57 @@ void look_at_cluster(Admitted<Action::kClusterStatus> admitted,
                        if (response) return relay(*response);
                        otherwise("node " + std::to_string(node) + ": " + response.error().message);
                      });
+}
+
+ClusterCondition condition_of(const ClusterOverview& view) {
+  ClusterCondition cluster{view.facts.controller, view.summary.discarded, view.summary.notes};
+  for (const NodeRecord& node : view.image->nodes) {
+    cluster.nodes.push_back({node.id, node.host + ':' + std::to_string(node.port),
+                             std::string(status_word(node, view.facts)),
+                             node_note(*view.image, node, view.facts), node.alive});
+    if (const auto found = view.facts.reports.find(node.id); found != view.facts.reports.end()) {
+      cluster.nodes.back().disk_bytes = found->second.disk_bytes;
+      cluster.nodes.back().disk_free_bytes = found->second.disk_free_bytes;
+    }
+  }
+  return cluster;
+}
+
+ClusterCondition condition_of(const protocol::ClusterStatusReply* reply) {
+  using flatbuffers::GetString;
+  if (reply == nullptr || reply->nodes() == nullptr) return {};
+  ClusterCondition cluster{reply->controller(), reply->discarded()};
+  if (reply->notes() != nullptr) {
+    for (const auto* note : *reply->notes()) cluster.notes.push_back(note->str());
+  } else if (!GetString(reply->note()).empty()) {  // from a controller before 0.3.0
+    cluster.notes = {reply->note()->str()};
+  }
+  for (const protocol::ClusterNode* node : *reply->nodes())
+    cluster.nodes.push_back({node->node_id(),
+                             GetString(node->host()) + ':' + std::to_string(node->port()),
+                             GetString(node->status()), GetString(node->note()), node->alive(),
+                             node->disk_bytes(), node->disk_free_bytes()});
+  return cluster;
+}
+
+}  // namespace
+
+void look_at_cluster(Admitted<Action::kClusterStatus> admitted,
+                     std::move_only_function<void(const NodeFrame&)> relayed,
+                     std::move_only_function<void(const ClusterOverview&)> here) {
+  query_cluster(admitted.loop(), admitted.session().node_id() != 0, std::move(relayed),
+                std::move(here));
+}
+
+void find_cluster_condition(CoreLoop& loop,
+                            std::move_only_function<void(const ClusterCondition&)> done) {
+  const auto owed = std::make_shared<decltype(done)>(std::move(done));
+  query_cluster(
+      loop, false,
+      [owed](const NodeFrame& response) {
+        (*owed)(condition_of(response.frame->body_as_ClusterStatusReply()));
+      },
+      [owed](const ClusterOverview& view) { (*owed)(condition_of(view)); });
 }
 
 void advise_stop_here(CoreLoop& here, const NodeId& node, Done<SafeToStop> done) {
@@ -159,7 +205,7 @@ void advise_stop_here(CoreLoop& here, const NodeId& node, Done<SafeToStop> done)
 void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, Done<SafeToStop> done) {
   if (!admitted.image().find_node(node))
     return done(fail(ErrorCode::kUnknownNode, "the cluster has no node " + std::to_string(node)));
-  const auto to = controller_to_ask(admitted.session());
+  const auto to = controller_to_ask(admitted.loop().node(), admitted.session().node_id() != 0);
   if (!to) return done(unsafe_without_controller(to.error()));
   ask_node(admitted.loop(), kSafeToStopCall, *to, node,
            [respond = std::move(done)](const Result<SafeToStop>& advice) mutable {

@@ -10,6 +10,7 @@
 #include "server/api/admission.h"
 #include "server/broker/loop/node.h"
 #include "server/cluster/cluster_controller.h"
+#include "server/core/cluster/cluster_problems.h"
 #include "server/core/cluster/cluster_status.h"
 #include "server/core/cluster/safe_to_stop.h"
 
@@ -32,6 +33,9 @@ struct ClusterOverview {
 void look_at_cluster(Admitted<Action::kClusterStatus> admitted,
                      std::move_only_function<void(const NodeFrame&)> relayed,
                      std::move_only_function<void(const ClusterOverview&)> here);
+// Does the same for the server itself.
+void find_cluster_condition(CoreLoop& loop,
+                            std::move_only_function<void(const ClusterCondition&)> done);
 // The only error is kUnknownNode.
 void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, Done<SafeToStop> done);
 

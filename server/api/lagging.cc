@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "protocol/base/blocked_reason.h"
+#include "protocol/frame/abilities.h"
+#include "server/api/own_problems.h"
 #include "server/api/read_budget.h"
 #include "server/api/released_calls.h"
 #include "server/broker/assembly/routing.h"
@@ -20,6 +22,7 @@
 #include "server/broker/loop/mains.h"
 #include "server/broker/replica/partition.h"
 #include "server/broker/session/session.h"
+#include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server {
 namespace {
@@ -49,24 +52,24 @@ class Gathering {
     merge_blocked(sum.blocked, one.blocked);
   }
   void add(NodeId node, Result<Lagging> response) {
-    if (!response) return silent_.push_back(node);
+    if (!response) return sum_.silent.push_back(node);
     for (LaggingSubscription& one : response->subscriptions) add(std::move(one));
-    for (const NodeWarning& one : response->warnings)
-      warnings_.try_emplace({one.code, one.subject}, one);
+    for (Problem& one : response->problems) sum_.problems.push_back(std::move(one));
+    for (Problem& one : response->recorded) sum_.recorded.push_back(std::move(one));
+    sum_.omitted_problems += response->omitted_problems;
   }
 
   Lagging release() {
-    Lagging lagging{.subscriptions = {}, .silent = std::move(silent_)};
+    Lagging lagging = std::move(sum_);
     for (auto& [id, one] : found_) lagging.subscriptions.push_back(std::move(one));
-    for (auto& [id, one] : warnings_) lagging.warnings.push_back(std::move(one));
+    merge_problems(lagging.problems);
     std::ranges::sort(lagging.subscriptions, is_worse);
     return lagging;
   }
 
  private:
   std::map<std::pair<TopicId, std::string>, LaggingSubscription> found_;
-  std::vector<NodeId> silent_;
-  std::map<std::pair<std::string, std::string>, NodeWarning> warnings_;
+  Lagging sum_;  // without the subscriptions
 };
 
 using Keep = std::shared_ptr<void>;
@@ -171,14 +174,27 @@ void keep_worst_of_each_topic(std::vector<LaggingSubscription>& all) {
   all.resize(kMostLagging);
 }
 
+Lagging with_own_problems(Lagging lagging, const Node& node, const std::string& topic) {
+  constexpr std::size_t kMaxProblemsOfNode = 500, kMaxRecorded = 100;
+  for (Problem& one : own_problems(node)) {
+    if (!topic.empty() && one.topic != topic) continue;
+    const bool is_raised_here = problem_kind(one.code).origin == ProblemOrigin::kNode;
+    (is_raised_here ? lagging.problems : lagging.recorded).push_back(std::move(one));
+  }
+  lagging.omitted_problems = limit_problems(lagging.problems, kMaxProblemsOfNode);
+  limit_problems(lagging.recorded, kMaxRecorded);
+  return lagging;
+}
+
 }  // namespace
 
-void lagging_here(CoreLoop& here, const std::shared_ptr<const Image>& /*image*/,
-                  Done<Lagging> done) {
+void lagging_here(CoreLoop& here, const LaggingQuery& query, Done<Lagging> done) {
+  if (query.problems_only) return done(with_own_problems({}, here.node(), query.topic));
   const auto parts = std::make_shared<std::vector<Part>>(here.node().loops.size());
   const auto missing = std::make_shared<CoordinatorSet>();
   const Keep all = std::make_shared<OnLastRelease>(
-      here, [parts, missing, &node = here.node(), done = std::move(done)]() mutable {
+      here,
+      [parts, missing, topic = query.topic, &node = here.node(), done = std::move(done)]() mutable {
         Gathering sum;
         for (Part& part : *parts) {
           for (LaggingSubscription& one : part) {
@@ -187,13 +203,9 @@ void lagging_here(CoreLoop& here, const std::shared_ptr<const Image>& /*image*/,
         }
         Lagging lagging = sum.release();
         keep_worst_of_each_topic(lagging.subscriptions);
-        lagging.warnings = warnings_of(node);
-        if (missing->any()) {
-          lagging.warnings.push_back({std::string(kGroupsMissing), "", "",
-                                      missing_groups_note(*missing),
-                                      "Start the nodes that are offline."});
-        }
-        done(std::move(lagging));
+        if (missing->any())
+          lagging.problems.emplace_back(problems::kGroupsMissing, missing_groups_note(*missing));
+        done(with_own_problems(std::move(lagging), node, topic));
       });
   here.node().group_positions->promptly(
       here, [&here, parts, missing, all](const KnownGroups& groups) {
@@ -220,17 +232,33 @@ void alternate_topics(std::vector<LaggingSubscription>& all) {
 }
 
 void lagging_everywhere(Admitted<Action::kOverview> admitted, LaggingDone done) {
-  CoreLoop& here = admitted.loop();
+  collect_lagging(admitted.loop(), {}, std::move(done));
+}
+
+void collect_lagging(CoreLoop& here, LaggingQuery query, LaggingDone done) {
+  query.image = here.image_pointer();
   std::vector<NodeId> nodes = self_and_brokers(here.image(), here.node_id());
-  // The controller has warnings too.
+  // The controller has problems too.
   const NodeId controller = here.node().controller->leader();
   if (controller != 0 && std::ranges::count(nodes, controller) == 0) nodes.push_back(controller);
-  ask_each(here, kLaggingCall, nodes, here.image_pointer(),
-           [done = std::move(done)](Responses<Lagging> all) mutable {
-             Gathering sum;
-             for (auto& [node, response] : all) sum.add(node, std::move(response));
-             done(sum.release());
-           });
+  auto call = kLaggingCall;
+  if (query.problems_only) {
+    call.rules.abilities = kListsProblems;  // An older node would survey its subscriptions.
+    call.rules.timeout_ms /= 2;             // Descriptions wait for this.
+    for (const NodeRecord& node : here.image().nodes) {
+      if (node.alive && std::ranges::count(nodes, node.id) == 0) nodes.push_back(node.id);
+    }
+  }
+  ask_each(
+      here, call, nodes, query,
+      [skips_older = query.problems_only, done = std::move(done)](Responses<Lagging> all) mutable {
+        Gathering sum;
+        for (auto& [node, response] : all) {
+          if (response || !skips_older || response.error().code != ErrorCode::kUnsupportedVersion)
+            sum.add(node, std::move(response));
+        }
+        done(sum.release());
+      });
 }
 
 }  // namespace andyx::server

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "server/api/admission.h"
-#include "server/api/node_warnings.h"
+#include "server/core/cluster/problem.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
@@ -30,11 +30,16 @@ struct LaggingSubscription {
 struct Lagging {
   std::vector<LaggingSubscription> subscriptions;
   std::vector<NodeId> silent;  // nodes that are offline, too old, or did not respond
-  std::vector<NodeWarning> warnings{};
+  Problems problems{};
+  Problems recorded{};  // by the controller; only their start times are reliable
+  std::uint64_t omitted_problems = 0;
 };
 
-// The code of the warning that a node could not query every group coordinator.
-inline constexpr std::string_view kGroupsMissing = "groups_missing";
+struct LaggingQuery {
+  std::shared_ptr<const Image> image{};  // in which the topics of the response are looked up
+  bool problems_only = false;
+  std::string topic{};  // if set, the nodes leave out the problems of everything else
+};
 
 inline constexpr std::size_t kMostLagging = 500;  // that a node tells
 
@@ -43,5 +48,7 @@ void alternate_topics(std::vector<LaggingSubscription>& all);
 
 using LaggingDone = std::move_only_function<void(Lagging)>;
 void lagging_everywhere(Admitted<Action::kOverview> admitted, LaggingDone done);
+// Does the same for the server itself.
+void collect_lagging(CoreLoop& here, LaggingQuery query, LaggingDone done);
 
 }  // namespace andyx::server

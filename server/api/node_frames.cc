@@ -19,21 +19,52 @@ constexpr CallRules survey_rules(protocol::Body response, std::uint64_t abilitie
           .skips_offline = true};
 }
 
-Result<Lagging> read_lagging(const protocol::Frame& frame,
-                             const std::shared_ptr<const Image>& image) {
+Problems read_problems(
+    const flatbuffers::Vector<flatbuffers::Offset<protocol::ProblemInfo>>* infos) {
+  using flatbuffers::GetString;
+  Problems all;
+  if (infos == nullptr) return all;
+  for (const protocol::ProblemInfo* info : *infos) {
+    Problem& one = all.emplace_back();
+    one.code = GetString(info->code());
+    one.is_error = info->is_error();
+    one.summary = GetString(info->summary());
+    one.remedy = GetString(info->remedy());
+    one.topic = GetString(info->topic());
+    one.subscription = GetString(info->subscription());
+    one.subject = GetString(info->subject());
+    one.tenant = GetString(info->tenant());
+    one.topic_id = info->topic_id();
+    one.messages = info->messages();
+    one.since_us = info->since_us();
+    if (const auto* nodes = info->nodes()) one.nodes.assign(nodes->begin(), nodes->end());
+    if (const auto* indexes = info->partitions())
+      one.partitions.assign(indexes->begin(), indexes->end());
+    if (info->effects() == nullptr) continue;
+    for (const auto* effect : *info->effects()) one.effects.push_back(effect->str());
+  }
+  return all;
+}
+
+Result<Lagging> read_lagging(const protocol::Frame& frame, const LaggingQuery& query) {
   using flatbuffers::GetString;
   const auto& reply = *frame.body_as_LaggingReply();
   Lagging lagging;
-  if (const auto* warnings = reply.warnings()) {
-    for (const auto* one : *warnings) {
-      lagging.warnings.push_back({GetString(one->code()), GetString(one->subject()),
-                                  GetString(one->tenant()), GetString(one->summary()),
-                                  GetString(one->remedy())});
+  lagging.problems = read_problems(reply.problems());
+  lagging.recorded = read_problems(reply.recorded());
+  lagging.omitted_problems = reply.omitted();
+  if (reply.problems() == nullptr && reply.warnings() != nullptr) {
+    for (const auto* warning : *reply.warnings()) {
+      Problem& one = lagging.problems.emplace_back(problem_kind(GetString(warning->code())),
+                                                   GetString(warning->summary()),
+                                                   GetString(warning->remedy()));
+      one.subject = GetString(warning->subject());
+      one.tenant = GetString(warning->tenant());
     }
   }
   if (reply.subscriptions() == nullptr) return lagging;
   for (const auto* one : *reply.subscriptions()) {
-    if (const auto topic = image->find_topic(one->topic_id())) {
+    if (const auto topic = query.image->find_topic(one->topic_id())) {
       lagging.subscriptions.push_back({topic, GetString(one->subscription()), one->lag_messages(),
                                        one->lag_ms(), one->in_flight(), GetString(one->blocked())});
     }
@@ -103,10 +134,13 @@ constexpr CallType<ActivityQuery, ActivityReport> kActivityCall{
       return read_table_response<ActivityReport>(frame);
     }};
 
-constexpr CallType<std::shared_ptr<const Image>, Lagging> kLaggingCall{
+constexpr CallType<LaggingQuery, Lagging> kLaggingCall{
     survey_rules(protocol::Body::LaggingReply, kTellsLagging), lagging_here,
-    [](flatbuffers::FlatBufferBuilder& builder, const std::shared_ptr<const Image>&) {
-      return node_body(protocol::Body::LaggingList, protocol::CreateLaggingList(builder));
+    [](flatbuffers::FlatBufferBuilder& builder, const LaggingQuery& query) {
+      return node_body(
+          protocol::Body::LaggingList,
+          protocol::CreateLaggingListDirect(builder, query.problems_only,
+                                            query.topic.empty() ? nullptr : query.topic.c_str()));
     },
     read_lagging};
 

@@ -29,9 +29,8 @@ namespace andyx::server {
 
 extern const CallType<ActivityQuery, ActivityReport> kActivityCall;
 
-// The request is the image in which the topics of the response are looked up.
-void lagging_here(CoreLoop& here, const std::shared_ptr<const Image>& image, Done<Lagging> done);
-extern const CallType<std::shared_ptr<const Image>, Lagging> kLaggingCall;
+void lagging_here(CoreLoop& here, const LaggingQuery& query, Done<Lagging> done);
+extern const CallType<LaggingQuery, Lagging> kLaggingCall;
 
 struct CompactionRequest {
   TopicId topic = 0;

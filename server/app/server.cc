@@ -7,6 +7,7 @@
 
 #include "protocol/auth/crypto.h"
 #include "protocol/base/try.h"
+#include "server/api/problem_monitor.h"
 #include "server/app/backup_start.h"
 #include "server/app/data_directory.h"
 #include "server/app/fork.h"
@@ -514,6 +515,7 @@ Status Server::start_loops() {
   });
   disk_mover_ = std::make_unique<DiskMover>(node_, disks_of);
   node_.disk_commands->start();
+  monitor_problems(*node_.loops.front());
   // A node that waits for others to join keeps clients out until then.
   if (!entry_->forming()) release_hold();
   for (NativeDoor* door : doors) {

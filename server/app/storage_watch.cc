@@ -12,7 +12,6 @@ constexpr std::uint64_t kWatchMs = 250;
 constexpr std::uint64_t kWellMs = 10'000;       // until trouble counts as over
 constexpr std::uint64_t kLeastLifeMs = 10'000;  // of a node: a disk that fails often gets no peace
 constexpr std::uint64_t kTryAgainMs = 2'000;
-constexpr std::uint64_t kErasureWarningIntervalMs = 60'000;
 constexpr std::uint64_t kSortingWarningIntervalMs = 600'000;
 
 }  // namespace
@@ -42,7 +41,6 @@ void StorageWatch::look() {
   }
   const storage::ShardStatus status = node_.shard->status();
   say_mended(status.mended_files);
-  report_erasure(status.erasure);
   const std::uint64_t now_ms = loop_.now_ms();
   const bool stopped = status.error == ErrorCode::kStorageFailed || metadata_failed_;
   // A write that hangs in the kernel would hold up the end of this process, too.
@@ -63,16 +61,6 @@ void StorageWatch::say_mended(std::uint64_t files) {
   if (std::exchange(mended_files_, files) >= files) return;
   log::warn("repaired corrupt database files from their mirrors",
             {{"data_dir", data_dir_}, {"files", files}, {"remedy", "check the disk (smartctl)"}});
-}
-
-void StorageWatch::report_erasure(const storage::ErasureStatus& erasure) {
-  if (erasure.error.empty() || loop_.now_ms() < next_erasure_warning_ms_) return;
-  if (std::exchange(erasure_passes_, erasure.ended_passes) == erasure.ended_passes) return;
-  next_erasure_warning_ms_ = loop_.now_ms() + kErasureWarningIntervalMs;
-  log::warn("could not erase all deleted messages",
-            {{"data_dir", data_dir_},
-             {"error", erasure.error},
-             {"remedy", "fix the cause, then run andyx-cli cluster erase"}});
 }
 
 void StorageWatch::report_sorting(const DiskReport& disk) {

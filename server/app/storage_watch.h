@@ -30,7 +30,6 @@ class StorageWatch {
   void say(const DiskReport& disk);
   void report_sorting(const DiskReport& disk);
   void say_mended(std::uint64_t files);
-  void report_erasure(const storage::ErasureStatus& erasure);
 
   net::Loop& loop_;
   const Node& node_;
@@ -47,8 +46,6 @@ class StorageWatch {
   };
   std::map<std::string, LoggedSorting> logged_sorting_;  // by path
   std::uint64_t mended_files_ = 0;
-  std::uint64_t erasure_passes_ = 0;  // that had ended at the last warning
-  std::uint64_t next_erasure_warning_ms_ = 0;
   std::unique_ptr<DiskTrial> trial_;
   std::uint64_t try_at_ms_ = 0;
   std::unique_ptr<net::Loop::Timer> timer_;

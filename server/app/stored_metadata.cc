@@ -126,7 +126,8 @@ Result<StoredMetadata> open_stored_metadata(Node& host, const NodeSpec& node,
   std::string description = (*store)->name();
   description += away ? ", which was unreachable when this node started" : ": " + (*store)->worth();
   return StoredMetadata{
-      open_store_metadata_log(std::move(*store), {.node = node.node_id, .known = known},
+      open_store_metadata_log(std::move(*store),
+                              {.node = node.node_id, .known = known, .problems = host.problems},
                               [link] { link->close(); }),
       **membership, std::move(description)};
 }

@@ -16,6 +16,7 @@
 #include "server/base/log.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/core/cluster/cluster_problems.h"
 
 namespace andyx::server {
 namespace {
@@ -249,22 +250,9 @@ void BackupMonitor::start() {
   node_.loops.front()->net_loop().post([this] { tick(); });
 }
 
-// Some problems arise only from the passing of time, so nothing else would log them.
 void BackupMonitor::tick() {
   constexpr std::uint64_t kTickMs = 10'000;
   node_.loops.front()->run_later(kTickMs, [this] { tick(); });
-  const std::set<std::string_view> earlier = std::exchange(logged_, {});
-  const auto current = health();
-  if (!current) return;
-  for (const BackupProblem& problem : current->problems) {
-    if (problem.kind.code == kBackupStateUnknown.code) continue;
-    logged_.insert(problem.kind.code);
-    if (!earlier.contains(problem.kind.code))
-      log::warn("the backups or the object store have a problem",
-                {{"problem", problem.kind.code},
-                 {"error", problem.error.message},
-                 {"remedy", problem.error.borrowed_remedy()}});
-  }
   poll_brokers();
 }
 

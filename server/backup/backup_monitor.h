@@ -56,8 +56,6 @@ struct BackupHealth {
   // Returns the notes for `cluster status`.
   std::vector<std::string> notes() const;
 };
-// Each of those notes ends with this.
-inline constexpr std::string_view kBackupNoteEnd = " (see andyx-cli backup status)";
 
 // Returns the objects that this node's readers cannot get.
 std::vector<ReaderFailure> reader_failures_of(const Node& node);
@@ -96,7 +94,6 @@ class BackupMonitor {
   const BackupSweeper& sweeper_;
   // Only the loop uses these.
   std::uint64_t polls_ = 0, last_answered_poll_ = 0;
-  std::set<std::string_view> logged_;
   mutable std::mutex mutex_;
   Known known_;
 };

@@ -2,14 +2,10 @@
 #pragma once
 
 #include <atomic>
-#include <string_view>
 
 #include "protocol/base/ids.h"
 
 namespace andyx::server {
-
-inline constexpr std::string_view kWrongClockRemedy =
-    "Synchronize the clocks of all nodes, for example with NTP.";
 
 struct ClockStatus {
   // While this is false, the node has not compared its clock with the others yet, so nothing

@@ -6,13 +6,8 @@
 #include <array>
 #include <tuple>
 
-#include "protocol/net/loop.h"
-#include "server/base/log.h"
-
 namespace andyx::server {
 namespace {
-
-constexpr std::uint64_t kLimitWarningEveryMs = 3'600'000;
 
 constexpr std::string_view kAclRemedy = "Delete unused ACLs, or use prefixed patterns.";
 constexpr std::string_view kGroupConfigRemedy = "Delete the configurations of unused groups.";
@@ -59,17 +54,7 @@ std::string describe_limit_use(const LimitUse& use) {
 }
 
 void LimitMonitor::report(Source source, std::uint32_t index, std::vector<LimitUse> uses) {
-  const std::uint64_t now_ms = net::boottime_ms();
   const std::scoped_lock lock(mutex_);
-  std::erase_if(warned_ms_,
-                [&](const auto& each) { return now_ms >= each.second + kLimitWarningEveryMs; });
-  for (const LimitUse& use : uses) {
-    if (!is_nearly_reached(use) || !warned_ms_.try_emplace({use.kind, use.tenant}, now_ms).second)
-      continue;
-    const LimitText& text = limit_text(use.kind);
-    log::warn(describe_limit_use(use),
-              {{"tenant", use.tenant}, {"limit", text.name}, {"remedy", text.remedy}});
-  }
   reports_[{source, index}] = std::move(uses);
 }
 

@@ -1,4 +1,4 @@
-// Collects how much of its limits each tenant uses on this node, and logs a warning at 80%.
+// Collects how much of its limits each tenant uses on this node.
 //
 // Thread: any. Owned by Node.
 #pragma once
@@ -36,7 +36,6 @@ class LimitMonitor {
  private:
   mutable std::mutex mutex_;
   std::map<std::pair<Source, std::uint32_t>, std::vector<LimitUse>> reports_;
-  std::map<std::pair<LimitKind, std::string>, std::uint64_t> warned_ms_;  // within the last hour
 };
 
 }  // namespace andyx::server

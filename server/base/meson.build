@@ -15,6 +15,7 @@ base_sources = files(
   'ignored_options.cc',
   'kafka_config.cc',
   'limit_monitor.cc',
+  'node_problems.cc',
   'memory_limit.cc',
   'metadata_arguments.cc',
   'process_info.cc',

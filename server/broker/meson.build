@@ -73,6 +73,7 @@ broker_sources = files(
   'loop/deferred_opens.cc',
   'loop/filter_queue.cc',
   'loop/ignored_configs.cc',
+  'loop/watched_work.cc',
   'loop/mains.cc',
   'loop/metadata_catch_up.cc',
   'loop/partitioner_watch.cc',

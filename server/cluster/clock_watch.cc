@@ -20,7 +20,6 @@ constexpr std::uint32_t kClockTickMs = 200, kClockRetryMs = 400, kClockRoundMs =
 constexpr std::uint32_t kClockPingTimeoutMs = 2'000;
 // Clocks that are set together do not jump at the same instant.
 constexpr std::uint64_t kClockWarnAfterMs = 2'000;
-constexpr std::uint64_t kClockWarnEveryMs = 3'600'000;
 // A node that reaches no other one must not suspend its retention forever.
 constexpr std::uint64_t kTrustOwnClockAfterMs = 120'000;
 
@@ -143,19 +142,12 @@ void ClockWatch::report(TimeUs error_us) {
   const std::uint64_t now_ms = loop_.now_ms();
   if (std::abs(error_us) <= net::kClockToleranceUs) {
     wrong_since_ms_.reset();
-    next_warning_ms_ = 0;
-    if (status_.error_us.exchange(0) != 0) log::info("the clock agrees with the other nodes again");
+    status_.error_us = 0;
     return;
   }
   if (!wrong_since_ms_) wrong_since_ms_ = now_ms;
   if (now_ms < *wrong_since_ms_ + kClockWarnAfterMs) return;
   status_.error_us = error_us;
-  if (now_ms < next_warning_ms_) return;
-  next_warning_ms_ = now_ms + kClockWarnEveryMs;
-  log::warn("the clock disagrees with the other nodes",
-            {{"ahead_seconds", error_us / 1'000'000},
-             {"using", agreed_clock_offset_us() != 0 ? "the cluster's time" : "this node's clock"},
-             {"remedy", kWrongClockRemedy}});
 }
 
 }  // namespace andyx::server

@@ -52,7 +52,7 @@ class ClockWatch {
   std::shared_ptr<const Image> image_;
   std::shared_ptr<Round> round_;  // null between rounds
   TimeUs own_us_;                 // at the last tick
-  std::uint64_t trust_from_ms_, next_round_ms_ = 0, next_warning_ms_ = 0;
+  std::uint64_t trust_from_ms_, next_round_ms_ = 0;
   std::optional<std::uint64_t> wrong_since_ms_;
 };
 

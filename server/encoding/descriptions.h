@@ -16,6 +16,8 @@ struct ClusterErasureState;
 struct ClusterOverview;
 struct GroupDescription;
 struct NodeOverview;
+struct Problem;
+struct ProblemReport;
 struct StoredTransaction;
 struct SubscriptionDescription;
 struct TopicCompactionState;
@@ -42,6 +44,10 @@ Made<protocol::BackupReply> make_info(flatbuffers::FlatBufferBuilder& builder,
                                       const BackupState& state);
 Made<protocol::ErasureReply> make_info(flatbuffers::FlatBufferBuilder& builder,
                                        const ClusterErasureState& state);
+Made<protocol::ProblemReply> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                       const ProblemReport& report);
+std::vector<Made<protocol::ProblemInfo>> make_infos(flatbuffers::FlatBufferBuilder& builder,
+                                                    const std::vector<Problem>& all);
 
 // These encode all partitions, or `only` some.
 Made<protocol::TopicInfo> make_info(flatbuffers::FlatBufferBuilder& builder,

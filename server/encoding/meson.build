@@ -10,6 +10,7 @@ encoding_sources = files(
   'metric_text.cc',
   'metrics.cc',
   'node_info.cc',
+  'problem_info.cc',
   'subscription_info.cc',
   'topic_info.cc',
   'transaction_info.cc',

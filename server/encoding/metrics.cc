@@ -8,7 +8,7 @@
 
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/api/measures.h"
-#include "server/api/node_warnings.h"
+#include "server/api/own_problems.h"
 #include "server/backup/backups.h"
 #include "server/base/log_upkeep.h"
 #include "server/base/process_info.h"
@@ -23,6 +23,8 @@
 #include "server/core/cluster/zones.h"
 #include "server/encoding/metric_text.h"
 #include "server/encoding/metrics.h"
+
+#include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server::metrics {
 namespace {
@@ -398,11 +400,27 @@ void write_quotas(MetricText& text, const Node& node) {
 
 void write_limits(MetricText& text, const Session& session) {
   std::vector<LimitUse> uses = session.loop().node().limit_monitor.fullest();
-  std::erase_if(uses, [&](const LimitUse& use) { return !shows_warnings_of(session, use.tenant); });
+  std::erase_if(uses, [&](const LimitUse& use) { return !shows_problems_of(session, use.tenant); });
   text.family("andyx_limit_usage_ratio", kGauge,
               "Fraction of a limit that a tenant uses, where it is closest to that limit.");
   for (const LimitUse& use : uses)
     text.add(use.ratio(), {{"tenant", use.tenant}, {"limit", limit_text(use.kind).name}});
+}
+
+void write_problems(MetricText& text, Session& session) {
+  const Node& node = session.loop().node();
+  node.problems->metrics_were_read();
+  std::map<std::pair<std::string, bool>, double> counts;
+  for (const ProblemKind* kind : problems::kAll)
+    counts[{std::string(kind->code), kind->is_error}] = 0;
+  for (const Problem& one : own_problems(node)) {
+    if (one.muted_until_us == 0 && shows_problem(session, one)) ++counts[{one.code, one.is_error}];
+  }
+  text.family(
+      "andyx_problems", kGauge,
+      "Number of this node's problems that are neither muted nor accepted. The controller also counts those of the cluster.");
+  for (const auto& [key, count] : counts)
+    text.add(count, {{"code", key.first}, {"severity", key.second ? "error" : "warning"}});
 }
 
 struct Shown {
@@ -684,6 +702,7 @@ void render_metrics(Admitted<Action::kMetrics> admitted, MetricsFormat format, R
             // Names of tenants and users are for those who operate the cluster.
             if (still->access().shows_all_quotas(*still)) write_quotas(text, loop.node());
             write_limits(text, *still);
+            write_problems(text, *still);
             write_offline_partitions(text, *still);
             write_topics(text, topics);
             write_compaction(text, topics);

@@ -37,6 +37,7 @@ std::vector<Route> make_routes() {
   add_history(routes);
   add_overviews(routes);
   add_operations(routes);
+  add_problems(routes);
   add_backups(routes);
   add_dead_letters(routes);
   add_users(routes);

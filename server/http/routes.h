@@ -51,6 +51,7 @@ void add_topics(std::vector<Route>& routes);
 void add_subscriptions(std::vector<Route>& routes);
 void add_overviews(std::vector<Route>& routes);
 void add_operations(std::vector<Route>& routes);
+void add_problems(std::vector<Route>& routes);
 void add_backups(std::vector<Route>& routes);
 void add_dead_letters(std::vector<Route>& routes);
 void add_console(std::vector<Route>& routes);

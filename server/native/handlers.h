@@ -11,11 +11,13 @@ namespace andyx::server {
 
 class ClientConnection;
 class Session;
+struct MuteRequest;
 
 inline std::string_view field_text(const flatbuffers::String* text) {
   return text == nullptr ? std::string_view{} : text->string_view();
 }
 Settings settings_of(const flatbuffers::Vector<flatbuffers::Offset<protocol::Setting>>* from);
+MuteRequest mute_request_of(const protocol::ProblemMute& body);
 
 // As the metadata keep it; null: none.
 auth::Verifier verifier_of(const protocol::KeptSecret* secret);

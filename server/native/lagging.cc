@@ -5,12 +5,15 @@
 
 #include "server/api/released_calls.h"
 #include "server/core/metadata/image.h"
+#include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {
 
-void handle(FromNode admitted, const protocol::LaggingList&, Reply reply) {
-  lagging_here(admitted.loop(), {}, [reply = std::move(reply)](Result<Lagging> lagging) mutable {
+void handle(FromNode admitted, const protocol::LaggingList& body, Reply reply) {
+  const LaggingQuery query{.problems_only = body.problems_only(),
+                           .topic = std::string(field_text(body.topic()))};
+  lagging_here(admitted.loop(), query, [reply = std::move(reply)](Result<Lagging> lagging) mutable {
     if (!lagging) return reply.error(lagging.error());
     reply.body(protocol::Body::LaggingReply, [&](flatbuffers::FlatBufferBuilder& builder) {
       std::vector<flatbuffers::Offset<protocol::LaggingSubscription>> all;
@@ -20,13 +23,17 @@ void handle(FromNode admitted, const protocol::LaggingList&, Reply reply) {
             one.blocked.c_str()));
       }
       std::vector<flatbuffers::Offset<protocol::NodeWarning>> warnings;
-      warnings.reserve(lagging->warnings.size());
-      for (const NodeWarning& one : lagging->warnings) {
+      for (const Problem& one : lagging->problems) {
+        // An older node would show this to everyone in the tenant.
+        if (one.topic_id != 0 && one.subject != one.topic) continue;
         warnings.push_back(protocol::CreateNodeWarningDirect(
             builder, one.code.c_str(), one.subject.c_str(), one.tenant.c_str(), one.summary.c_str(),
             one.remedy.c_str()));
       }
-      return protocol::CreateLaggingReplyDirect(builder, &all, &warnings);
+      const auto raised = make_infos(builder, lagging->problems);
+      const auto recorded = make_infos(builder, lagging->recorded);
+      return protocol::CreateLaggingReplyDirect(builder, &all, &warnings, &raised, &recorded,
+                                                lagging->omitted_problems);
     });
   });
 }

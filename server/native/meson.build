@@ -14,6 +14,7 @@ native_sources = files(
   'group_list.cc',
   'hello.cc',
   'lagging.cc',
+  'problems.cc',
   'level_admin.cc',
   'metadata.cc',
   'metadata_pull.cc',

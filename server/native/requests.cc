@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "protocol/batch/batch_reader.h"
+#include "server/api/problems.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/session/session.h"
 #include "server/native/handlers.h"
@@ -39,6 +40,8 @@ Resource resource_of(const protocol::Frame& root) {
   } else if constexpr (std::is_same_v<Body, protocol::SettingsSet> ||
                        std::is_same_v<Body, protocol::KafkaGroupAlter>) {
     resource.settings = settings_of(body.settings());
+  } else if constexpr (std::is_same_v<Body, protocol::ProblemMute>) {
+    resource.settings = mute_request_of(body).audited();
   } else if constexpr (std::is_same_v<Body, protocol::Produce>) {
     // The handler rejects a batch without a valid header.
     if (const auto header = batch::read_header({body.batch()->data(), body.batch()->size()}))
@@ -173,6 +176,8 @@ constexpr std::array kRequests{
     request<protocol::ClusterErase, Action::kClusterErase>(),
     request<protocol::ErasureStatus, Action::kErasureStatus>(),
     request<protocol::DiskCommand, Action::kDiskCommand>(),
+    named_request<protocol::ProblemList, Action::kOverview>("problem list"),
+    request<protocol::ProblemMute, Action::kProblemMute>(),
     request<protocol::BackupCreate, Action::kBackupCreate>(),
     request<protocol::BackupList, Action::kBackupList>(),
     request<protocol::BackupStatus, Action::kBackupStatus>(),

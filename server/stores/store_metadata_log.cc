@@ -29,6 +29,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/net/loop.h"
 #include "server/base/log.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/core/metadata/uuid.h"
 
 namespace andyx::server {
@@ -52,7 +53,7 @@ Error for_now(Error error) {
 class StoreLog : public std::enable_shared_from_this<StoreLog> {
  public:
   StoreLog(std::unique_ptr<MetadataStore> store, StoreLogOptions options)
-      : store_(std::move(store)), options_(options), known_(options.known) {}
+      : store_(std::move(store)), options_(std::move(options)), known_(options.known) {}
 
   void start() {
     std::thread([self = shared_from_this()] { self->work(); }).detach();
@@ -427,6 +428,18 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     unwritable_ = written ? std::nullopt : std::optional(written.error());
   }
 
+  Problems problems_of(const std::optional<Error>& trouble) const {
+    if (!trouble) return {};
+    Problem found(problems::kMetadataStoreFailing,
+                  "node " + std::to_string(options_.node) +
+                      " cannot use the metadata store: " + trouble->message,
+                  trouble->specific_remedy);
+    found.nodes = {options_.node};
+    found.subject = "database";
+    found.tenant = kOperatorsOnly;
+    return {found};
+  }
+
   // For the operator, each reason once.
   void say_how_it_is() {
     const std::optional<Error>& trouble = away_ ? away_ : unwritable_;
@@ -434,6 +447,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     std::erase_if(reason,
                   [](char c) { return c >= '0' && c <= '9'; });  // times, ports of one's own
     if (std::exchange(said_, reason) == reason) return;
+    if (options_.problems) options_.problems->report("metadata store", problems_of(trouble));
     if (!trouble)
       return log::info("the metadata store is available again", {{"store", store_->name()}});
     if (trouble->code == ErrorCode::kDataLoss) {
@@ -569,8 +583,8 @@ class StoreMetadataLog final : public MetadataLog {
 std::unique_ptr<MetadataLog> open_store_metadata_log(std::unique_ptr<MetadataStore> store,
                                                      StoreLogOptions options,
                                                      std::function<void()> on_closed) {
-  return std::make_unique<StoreMetadataLog>(std::make_shared<StoreLog>(std::move(store), options),
-                                            std::move(on_closed));
+  return std::make_unique<StoreMetadataLog>(
+      std::make_shared<StoreLog>(std::move(store), std::move(options)), std::move(on_closed));
 }
 
 }  // namespace andyx::server

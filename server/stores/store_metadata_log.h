@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "server/base/node_problems.h"
 #include "server/metadata/metadata_log.h"
 #include "server/stores/metadata_store.h"
 
@@ -23,6 +24,7 @@ struct StoreLogOptions {
   NodeId node = 0;
   Position known = 0;  // the log was seen to go so far
   std::uint32_t poll_ms = 25;
+  std::shared_ptr<NodeProblems> problems{};  // can be null
 };
 
 // The destructor calls `on_closed`. The store can outlive that call if it hangs.

@@ -20,6 +20,11 @@ constexpr int kTidySteps = 8;
 // Producers create the backlog of copies, and pauses also delay the deletions on this thread.
 constexpr double kCopyShare = 0.5;
 
+std::uint64_t reclaimer_time_ms() {
+  return static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch() /
+                                    std::chrono::milliseconds(1));
+}
+
 }  // namespace
 
 Reclaimer::Reclaimer(const ShardParts& parts, const ShardOptions& options)
@@ -96,6 +101,13 @@ std::uint64_t Reclaimer::start_erasure() {
   return number;
 }
 
+ReclaimStatus Reclaimer::status() {
+  const std::lock_guard lock(mutex_);
+  const auto& error = progress_.error();
+  return {progress_.stalled_ms(reclaimer_time_ms(), ReclaimStatus::kLimits),
+          error ? error->message : ""};
+}
+
 void Reclaimer::run_again_in(std::chrono::milliseconds pause) {
   const auto at = std::chrono::steady_clock::now() + pause;
   next_pass_ = std::min(next_pass_.value_or(at), at);
@@ -131,12 +143,16 @@ void Reclaimer::run() {
     job_.resume();
     std::unique_lock lock(mutex_);
     const std::uint64_t replacement_bytes = replacement_bytes_;
+    progress_.begin(reclaimer_time_ms());
+    pass_outcome_ = {};
     lock.unlock();
     const Eraser::Reclaimed reclaimed = pass();
     lock.lock();
     replacement_bytes_ -= replacement_bytes;
     lock.unlock();
     if (const auto pause = eraser_.step(reclaimed)) run_again_in(*pause);
+    lock.lock();
+    progress_.end(reclaimed.result ? pass_outcome_ : reclaimed.result);
   }
 }
 
@@ -203,6 +219,7 @@ Status Reclaimer::note(const Result<bool>& more) {
   if (more) return {};
   if (more.error().code == ErrorCode::kIo) parts_.health.fence(more.error().message);
   run_again_in(kErrorPause);
+  if (pass_outcome_) pass_outcome_ = std::unexpected(more.error());
   return std::unexpected(more.error());
 }
 
@@ -244,6 +261,7 @@ Status Reclaimer::rest(double min_share) {
   if (wake_.wait_for(lock, std::max<BackgroundJob::Duration>(pause, kRest),
                      [this] { return stopping_; }))
     return fail(ErrorCode::kShuttingDown, "the storage shard is closed");
+  progress_.advance(reclaimer_time_ms());
   job_.resume();
   return {};
 }

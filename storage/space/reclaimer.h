@@ -50,6 +50,7 @@ class Reclaimer {
   // See StorageShard::start_erasure(). Any thread.
   std::uint64_t start_erasure();
   ErasureStatus erasure_status() const { return eraser_.status(); }
+  ReclaimStatus status();  // any thread
 
  private:
   bool wait();  // false: stop
@@ -75,9 +76,11 @@ class Reclaimer {
   // When the open generation is rolled over to release sorted sources, unless it has changed.
   std::optional<std::pair<Generation, std::chrono::steady_clock::time_point>> release_at_;
   Generation oldest_ = 0;  // when the notes of dropped logs were last checked
+  Status pass_outcome_;    // the first error of the current pass
 
   std::mutex mutex_;
   std::condition_variable wake_;
+  WorkProgress progress_;
   bool stopping_ = false;
   bool dirty_ = true;  // the first pass drops what the last process left
   bool is_urgent_ = false;

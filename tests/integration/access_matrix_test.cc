@@ -121,6 +121,8 @@ constexpr Row kRows[] = {
     {Action::kClusterErase, kAdmin, R"(POST /api/v3/clusters/erasure {"node":9})"},
     {Action::kErasureStatus, kKnown, "GET /api/v3/clusters/erasure"},
     {Action::kDiskCommand, kAdmin},
+    {Action::kProblemMute, kAdmin,
+     R"(POST /api/v3/activities/problems/mutes {"problem":"none","duration_ms":0})"},
     {Action::kBackupCreate, kAdmin, "POST /api/v3/clusters/backups {}"},
     {Action::kBackupList, kAdmin, "GET /api/v3/clusters/backups"},
     {Action::kBackupStatus, kAdmin, "GET /api/v3/clusters/backups/status"},

@@ -36,7 +36,7 @@ def test_a_tenant_at_its_limit_is_reported_and_stops_no_other(servers: Servers, 
         assert noisy.request(request, 2).error_code == 0
     assert all(commit(node, f"billing-{i}", topic, {0: 0}, "m" * 4_000) == [0] for i in range(50))
     wait_for(lambda: max(metrics(node, "andyx_limit_usage_ratio", '"noisy"', "group_offsets"), default=0) > 0.99)
-    assert "tenant noisy uses" in node.log()
+    wait_for(lambda: "tenant noisy uses" in node.log(), "the log line")
     [problem] = [p for p in node.http("GET", "/api/v3/activities/problems")["problems"] if p["code"] == "limit_nearly_reached"]
     assert "noisy" in problem["summary"]
     assert "memory-limit" in problem["remedy"]

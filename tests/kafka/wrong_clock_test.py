@@ -86,7 +86,7 @@ def test_the_majority_outvotes_a_wrong_clock(new_cluster: Callable[..., Cluster]
         assert round(error_s / DAY_S) == 30
         main.cli("produce", topic, "during")
         assert start_of(main, topic) == 0
-    assert "the clock disagrees with the other nodes" in main.log()
+    wait_for(lambda: "problem=wrong_clock" in main.log(), "the log line")
     other = cluster[main.id % 3 + 1]
     assert "wrong_clock" in [each["code"] for each in other.http("GET", "/api/v3/activities/problems")["problems"]]
     for clock in clocks.values():

@@ -103,6 +103,7 @@ core_suites = {
     'core/cluster/blocked_moves_test.cc',
     'core/cluster/cluster_core_test.cc',
     'core/cluster/cluster_status_test.cc',
+    'core/cluster/problem_test.cc',
     'core/cluster/divergence_test.cc',
     'core/cluster/formation_test.cc',
     'core/cluster/key_index_moves_test.cc',

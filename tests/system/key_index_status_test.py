@@ -29,7 +29,7 @@ def described(node: Node, topic: str) -> Any:
 
 def index_problems(node: Node) -> list[str]:
     problems = node.http("GET", "/api/v3/activities/problems")["problems"]
-    return [each["summary"] for each in problems if "key index" in each["summary"]]
+    return [each["summary"] for each in problems if each["code"] == "node_note" and "key index" in each["summary"]]
 
 
 def test_describe_shows_the_index_of_indexed_topics_only(node: Node, topic: str) -> None:

@@ -9,6 +9,7 @@
 #include "tools/cli/confirmation.h"
 #include "tools/cli/consequences.h"
 #include "tools/cli/print_result.h"
+#include "tools/cli/problem_commands.h"
 #include "tools/cli/topic_pattern.h"
 #include "tools/cli/watch.h"
 
@@ -110,12 +111,9 @@ Outcome run_command(Session& session, const TopicDescribe& command) {
   const auto settings = session.client.admin().scopes().settings(topic->topic);
   const std::string protected_by = settings ? switched_on_by(*settings, "protected") : "";
   const std::string read_only_by = settings ? switched_on_by(*settings, "read-only") : "";
-  if (session.json()) {
-    Json json = topic_json(*topic);
-    json["protected"] = settings ? Json(!protected_by.empty()) : Json();
-    json["read_only"] = settings ? Json(!read_only_by.empty()) : Json();
-    return print(json_line(json));
-  }
+  Json json = topic_json(*topic);
+  json["protected"] = settings ? Json(!protected_by.empty()) : Json();
+  json["read_only"] = settings ? Json(!read_only_by.empty()) : Json();
   std::string text = topic_table(*topic, session.options.wide);
   if (!protected_by.empty())
     text += note_line("the topic cannot be deleted or purged, because protected is true on " +
@@ -124,7 +122,7 @@ Outcome run_command(Session& session, const TopicDescribe& command) {
     text += note_line(
         "producers are rejected and retention is suspended, because read-only is true on " +
         read_only_by);
-  return print(text);
+  return print(with_problems(session, {topic->topic}, std::move(json), text));
 }
 
 Outcome run_command(Session& session, const TopicDelete& command) {
@@ -186,8 +184,8 @@ Outcome run_command(Session& session, const SubscriptionDescribe& command) {
     const auto now =
         session.client.admin().describe_subscription(command.topic, command.subscription);
     if (!now) return std::unexpected(now.error());
-    return session.json() ? json_line(subscription_json(*now))
-                          : subscription_table(*now, session.options.wide);
+    return with_problems(session, {now->topic, command.subscription}, subscription_json(*now),
+                         subscription_table(*now, session.options.wide));
   });
 }
 
@@ -218,7 +216,10 @@ Outcome run_command(Session& session, const SubscriptionDelete& command) {
 }
 
 Outcome run_command(Session& session, const NodeStatus&) {
-  return show(session, session.client.admin().node_status(), &node_json, &node_table);
+  const auto node = session.client.admin().node_status();
+  if (!node) return std::unexpected(node.error());
+  return print(with_problems(session, {.node = node->node_id}, node_json(*node),
+                             node_table(*node, session.options.wide)));
 }
 
 }  // namespace andyx::cli

@@ -21,6 +21,7 @@
 #include "tools/cli/metadata_options.h"
 #include "tools/cli/mirror/options.h"
 #include "tools/cli/mistyped.h"
+#include "tools/cli/problem_options.h"
 #include "tools/cli/profiles.h"
 #include "tools/cli/schema/options.h"
 #include "tools/cli/scope_options.h"
@@ -422,7 +423,7 @@ CLI::ParseError explained(const CommandPlace& place, const CLI::ParseError& erro
   const bool help = error.get_exit_code() == static_cast<int>(CLI::ExitCodes::Success);
   if (help && (place.unknown.empty() || place.unknown.starts_with('-'))) return error;
   auto text = find_mistyped(place);
-  if (!text) text = find_missing_command(place);
+  if (!text && place.app().get_require_subcommand_min() > 0) text = find_missing_command(place);
   return text ? CLI::ParseError(*text, CLI::ExitCodes::ExtrasError) : error;
 }
 
@@ -482,6 +483,7 @@ CommandTable::CommandTable() {
   add_command(node, "status", "Show the storage, event loops and memory of the connected node",
               values.chosen, values.node_status);
   add_cluster_commands(app, values.cluster, values.chosen);
+  add_problem_commands(app, values.chosen);
   add_user_commands(app, values.chosen);
   add_acl_commands(app, values.chosen);
   add_config_commands(app, values.chosen, arguments.global.yes);

@@ -7,6 +7,7 @@
 #include "tools/cli/cluster_wait.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
+#include "tools/cli/problem_commands.h"
 
 namespace andyx::cli {
 namespace {
@@ -108,7 +109,9 @@ Outcome await_drain(Session& session, const ClusterDrain& command) {
 
 Outcome run_command(Session& session, const ClusterStatusCommand& command) {
   const auto cluster = session.client.admin().cluster_status();
-  const Outcome printed = show(session, cluster, &cluster_json, &cluster_table);
+  if (!cluster) return std::unexpected(cluster.error());
+  const Outcome printed =
+      print(with_problems(session, {}, cluster_json(*cluster), cluster_table(*cluster)));
   if (!printed || !command.check || cluster->healthy) return printed;
   std::fputs("andyx-cli: the cluster is not healthy\n", stderr);
   return tools::kRefused;

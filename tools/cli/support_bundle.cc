@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "clients/text/show.h"
+#include "clients/text/show_problems.h"
 #include "clients/text/show_text.h"
 #include "clients/text/time_text.h"
 #include "protocol/base/durable_file.h"
@@ -35,6 +36,8 @@ class Bundle {
     if (!cluster && cluster.error().code == ErrorCode::kUnauthorized)
       return std::unexpected(cluster.error());
     if (available("the cluster status", cluster)) bundle["cluster"] = cluster_json(*cluster);
+    if (const auto problems = admin.problems(); available("the problems", problems))
+      bundle["problems"] = problems_json(*problems);
     if (const auto topics = admin.list_topics(); available("the topics", topics))
       bundle["topics"] = topics_json(*topics).at("topics");
     const NodeId connected = add_node(admin, "the connected node");

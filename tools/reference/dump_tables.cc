@@ -10,6 +10,7 @@
 #include "protocol/base/blocked_reason.h"
 #include "protocol/base/error.h"
 #include "server/base/config_options.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/core/metadata/setting_keys.h"
 
 namespace andyx::server {
@@ -84,6 +85,20 @@ Json settings() {
   return rows;
 }
 
+Json problem_kinds() {
+  Json rows = Json::array();
+  for (const ProblemKind* kind : problems::kAll) {
+    rows.push_back({{"code", kind->code},
+                    {"meaning", kind->meaning},
+                    {"remedy", kind->remedy},
+                    {"origin", kind->origin},
+                    {"is_error", kind->is_error},
+                    {"failing_ms", kind->limits.failing_ms},
+                    {"waiting_ms", kind->limits.waiting_ms}});
+  }
+  return rows;
+}
+
 Json states() {
   Json rows = Json::array();
   for (const BlockedReason& reason : kBlockedReasons) {
@@ -100,6 +115,7 @@ int main() {
   using namespace andyx::server;
   std::cout << Json{{"errors", errors()},
                     {"options", options()},
+                    {"problems", problem_kinds()},
                     {"settings", settings()},
                     {"states", states()}}
             << '\n';

@@ -35,6 +35,7 @@ ClusterStatus cluster_status_of(const protocol::ClusterStatusReply& in);
 BackupStatus backup_status_of(const protocol::BackupReply& in);
 std::vector<BackupInfo> backups_of(const protocol::BackupReply& in);
 ErasureStatus erasure_status_of(const protocol::ErasureReply& in);
+ProblemListing problem_listing(const protocol::ProblemReply& in);
 TransactionListing transaction_listing(const protocol::TransactionReply& in);
 GroupInfo group_info(const protocol::KafkaGroupInfo& in);
 Acl acl_info(const protocol::AclInfo& in);

@@ -6,12 +6,33 @@
 #include <string>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "server/broker/assembly/broker_loop.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/replica/partition.h"
 #include "server/broker/schemas/node_schemas.h"
+#include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server {
+namespace {
+
+// The subject is the partition's id, so that accepting this loss never hides one in a later topic
+// with the same name.
+Problem loss_problem(Partition& partition) {
+  const std::uint64_t count = partition.lost_messages().count();
+  Problem loss(problems::kMessagesLost,
+               "partition " + std::to_string(partition.index()) + " of topic " +
+                   std::string(short_topic_name(partition.topic_name())) + " has lost " +
+                   count_text(count, "message") + ", which no replica could read");
+  loss.set_topic(partition.topic());
+  loss.subject = std::to_string(partition.id());
+  loss.messages = count;
+  loss.is_error = partition.loop().image().feature_level >= MuteProblemsCommand::kLevel;
+  loss.partitions = {partition.index()};
+  return loss;
+}
+
+}  // namespace
 
 void StateUpkeep::every_second() {
   constexpr std::uint64_t kReportEverySeconds = 10;
@@ -20,11 +41,13 @@ void StateUpkeep::every_second() {
   if (Node& node = loop_.node(); loop_.index() == 0 && node.schemas)
     node.governor->set_schema_bytes(schemas_of(loop_.image()).bytes +
                                     node.schemas->cache().parser().bytes());
+  loop_.node().problems->report("work " + std::to_string(loop_.index()),
+                                loop_.pending_work().find_stalled(loop_));
   if (seconds_++ % kReportEverySeconds != 0) return;
   report_partitions();
   if (loop_.index() != 0) return;
   report_metadata();
-  loop_.node().ignored_configs.update(loop_.image_pointer());
+  loop_.node().problems->report("configurations", ignored_configs_.update(loop_.image_pointer()));
 }
 
 void StateUpkeep::expire_producers() {
@@ -40,14 +63,18 @@ void StateUpkeep::report_partitions() {
     std::size_t subscriptions = 0, named_producers = 0, producers = 0;
   };
   std::map<std::string_view, Largest> tenants;
+  Problems losses;
   for (const auto& [id, partition] : loop_.partitions()) {
     const Topic& topic = partition->topic();
+    if (partition->is_main() && partition->lost_messages().count() > 0)
+      losses.push_back(loss_problem(*partition));
     if (!partition->is_main() || topic.internal()) continue;
     Largest& largest = tenants[topic.name.tenant];
     largest.subscriptions = std::max(largest.subscriptions, topic.subscriptions.size());
     largest.named_producers = std::max(largest.named_producers, topic.producers.size());
     largest.producers = std::max(largest.producers, partition->core().producers().size());
   }
+  loop_.node().problems->report("losses " + std::to_string(loop_.index()), std::move(losses));
   std::vector<LimitUse> uses;
   for (const auto& [name, largest] : tenants) {
     const std::string tenant(name);

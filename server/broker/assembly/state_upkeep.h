@@ -1,12 +1,13 @@
-// Reports the use of the limits that concern a loop's partitions, and expires their idle producers
-// even if nothing is written. The first loop of the controller also reports the limits of the
-// metadata.
+// Reports the problems and the use of the limits that concern a loop's partitions, and expires
+// their idle producers even if nothing is written. The first loop of the controller also reports
+// the limits of the metadata.
 //
 // Thread: its loop. Owned by BrokerLoop.
 #pragma once
 
 #include <cstdint>
 
+#include "server/broker/loop/ignored_configs.h"
 #include "server/core/metadata/metadata_usage.h"
 
 namespace andyx::server {
@@ -27,6 +28,7 @@ class StateUpkeep {
 
   BrokerLoop& loop_;
   MetadataUsage metadata_;
+  IgnoredConfigs ignored_configs_;
   std::uint64_t seconds_ = 0;
   TimeUs expired_at_us_ = 0;
 };

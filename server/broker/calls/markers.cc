@@ -7,15 +7,15 @@
 #include <utility>
 #include <vector>
 
-#include "server/base/log.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server {
 namespace {
 
 constexpr std::uint64_t kMarkerRetryMinMs = 20, kMarkerRetryMaxMs = 500;
-constexpr std::uint64_t kMarkerWarningAfterMs = 30'000;
 
 // Sends a marker until all participants confirm it. Pending requests and timers keep it alive.
 class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
@@ -44,10 +44,13 @@ class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
     }
     if (unconfirmed_ == 0) return done_();
     for (auto& [node, share] : by_main) {
+      for (const ParticipantId to : share)
+        watched_[to].begin(here_, {&problems::kTransactionStalled, "complete a transaction on",
+                                   to.topic, to.partition});
       MarkerRequest request{share, marker_};
       Done<MarkerResult> then = [delivery = shared_from_this(),
                                  sent = std::move(share)](Result<MarkerResult> result) {
-        delivery->receive(sent.size(),
+        delivery->receive(sent,
                           result ? std::move(*result) : MarkerResult{sent, result.error().message});
       };
       ask_node(here_, kMarkerCall, node, std::move(request), std::move(then));
@@ -55,17 +58,20 @@ class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
   }
 
  private:
-  void receive(std::size_t sent, MarkerResult result) {
+  void receive(const std::vector<ParticipantId>& sent, MarkerResult result) {
     if (alive_.expired()) return;
-    assert(sent <= unconfirmed_);
-    unconfirmed_ -= sent - result.unconfirmed.size();
+    assert(sent.size() <= unconfirmed_);
+    unconfirmed_ -= sent.size() - result.unconfirmed.size();
     if (unconfirmed_ == 0) return done_();
+    std::ranges::sort(result.unconfirmed);
+    for (const ParticipantId to : sent) {
+      if (std::ranges::binary_search(result.unconfirmed, to))
+        watched_[to].end(fail(ErrorCode::kUnreachable, result.reason));
+      else
+        watched_.erase(to);
+    }
     if (result.unconfirmed.empty()) return;
     const std::uint64_t now_ms = here_.net_loop().now_ms(), elapsed_ms = now_ms - started_ms_;
-    if (elapsed_ms >= kMarkerWarningAfterMs && !std::exchange(warned_, true)) {
-      log::warn("cannot complete a transaction; retrying",
-                {{"producer_id", marker_.producer_id}, {"error", result.reason}});
-    }
     here_.deadlines().add(
         now_ms + std::clamp(elapsed_ms / 10, kMarkerRetryMinMs, kMarkerRetryMaxMs), alive_,
         [self = shared_from_this(), again = std::move(result.unconfirmed)] { self->send(again); });
@@ -77,7 +83,7 @@ class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
   net::Task done_;
   std::size_t unconfirmed_;
   const std::uint64_t started_ms_;
-  bool warned_ = false;
+  std::map<ParticipantId, WatchedWork> watched_;  // those that have not confirmed
 };
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "server/broker/log/partition_log.h"
 #include "server/broker/loop/across_loops.h"
 #include "server/broker/loop/log_ids.h"
+#include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server {
 namespace {
@@ -94,6 +95,9 @@ void Compaction::request() {
 
 bool Compaction::every_second(TimeUs now_us, std::size_t& reads_left) {
   if (!enabled()) return false;
+  if (const std::uint64_t bytes = control_ ? control_->done_bytes.load() : 0;
+      std::exchange(watched_bytes_, bytes) != bytes)
+    watched_.advance();
   if (!partition_.loop().node().clock.is_trusted) return true;
   if (reads_left > 0 && look(now_us)) --reads_left;
   if (reads_left > 0 && !polling_ && !partition_.removed() && core_.begin_poll(facts(), now_us)) {
@@ -124,6 +128,8 @@ bool Compaction::look(TimeUs now_us) {
   const auto request = core_.look(facts(), now_us);
   if (!request) return false;
   control_ = std::make_shared<PassControl>();
+  watched_.begin(partition_.loop(), {&problems::kCompactionStalled, "compact",
+                                     partition_.topic_id(), partition_.index()});
   const std::int64_t max_lag_ms = partition_.topic().effective.compaction.max_lag_ms;
   std::optional<TimeUs> overdue_before_us;
   if (max_lag_ms != kNotSet) overdue_before_us = now_us - max_lag_ms * 1'000;
@@ -137,6 +143,7 @@ void Compaction::measured(const Result<LogMeasure>& measure) {
   auto plan = core_.plan(*measure, net::wall_time_us());
   if (!plan) {
     control_.reset();
+    watched_.end();
     return error_.clear();
   }
   // A replay from an older producer snapshot would miss the markers that this pass removes. So
@@ -177,6 +184,7 @@ void Compaction::finished(const Result<PassOutcome>& outcome) {
                                         {"duration_ms", (now_us - core_.due_since_us()) / 1'000}});
   }
   core_.finished(*outcome, now_us);
+  watched_.end();
   control_.reset();
   error_.clear();
   save([](ErrorCode) {});  // if this write is lost, the pass is repeated
@@ -184,6 +192,7 @@ void Compaction::finished(const Result<PassOutcome>& outcome) {
 
 void Compaction::failed(const Error& error) {
   core_.failed(net::wall_time_us());
+  watched_.end(std::unexpected(error));
   control_.reset();
   if (std::exchange(error_, error.message) == error.message) return;
   log::warn("could not compact a partition; retrying in a few seconds",
@@ -193,6 +202,7 @@ void Compaction::failed(const Error& error) {
 void Compaction::cancel() {
   if (control_) std::exchange(control_, nullptr)->cancelled = true;
   core_.cancelled();
+  watched_.end();
 }
 
 void Compaction::prepare_repair(Offset from, const CompactionMarks& source,

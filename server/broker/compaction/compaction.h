@@ -11,6 +11,7 @@
 #include <string>
 
 #include "protocol/base/error.h"
+#include "server/broker/loop/watched_work.h"
 #include "server/core/compaction/compaction_core.h"
 
 namespace andyx::server {
@@ -87,6 +88,8 @@ class Compaction {
   CompactionLimits& limits_;
   CompactionCore core_;
   std::shared_ptr<PassControl> control_;  // of the present measurement and its pass
+  WatchedWork watched_;
+  std::uint64_t watched_bytes_ = 0;  // of the pass, at the last check
   std::string error_;
   Offset requested_to_ = 0;  // the end of the log at the latest request
   bool polling_ = false;

@@ -11,6 +11,7 @@
 #include "server/broker/disks/disk_reports.h"
 #include "server/broker/disks/replica_data.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/metadata/controller.h"
 #include "server/runtime/durable_rows.h"
@@ -60,6 +61,8 @@ void DiskMover::run() {
   constexpr auto kPlanInterval = std::chrono::seconds(5);
   while (!stopped_.wait_for(kPlanInterval)) {
     set_.forget_released();
+    report_failures();
+    planned_at_ = net::steady_now();
     const auto image = node_.controller->image();
     if (set_.is_single() || image->feature_level < FeatureLevel::kLongRunning) continue;
     std::erase_if(failures_, [now = net::steady_now()](const auto& entry) {
@@ -89,6 +92,7 @@ void DiskMover::note_outcome(const Move& move, const Status& moved) {
         {{"partition_id", move.id}, {"partition", name}, {"to", set_.disks()[move.to].path}});
   }
   Failure& failure = failures_[move.id];
+  if (failure.pause.count() > 0) failure.repeated_error = moved.error().message;
   failure.pause = std::clamp(2 * failure.pause, kFirstPause, kMaxMovePause);
   failure.retry_at = net::steady_now() + failure.pause;
   log::warn("could not move a replica to another disk; this will be retried",
@@ -96,6 +100,21 @@ void DiskMover::note_outcome(const Move& move, const Status& moved) {
              {"partition", name},
              {"error", moved.error().message},
              {"retry_in_s", failure.pause.count()}});
+}
+
+// A move that was due in the last plan, but was not attempted, is no longer needed.
+void DiskMover::report_failures() const {
+  Problems stalled;
+  for (const auto& [id, failure] : failures_) {
+    if (failure.repeated_error.empty() || failure.retry_at < planned_at_) continue;
+    Problem& found = stalled.emplace_back(problems::kDiskMoveStalled,
+                                          "node " + std::to_string(node_.config.node_id) +
+                                              " cannot move " + partition_name_on(node_, id) +
+                                              " to another disk: " + failure.repeated_error);
+    found.nodes = {node_.config.node_id};
+    found.tenant = kOperatorsOnly;
+  }
+  node_.problems->report("disk moves", std::move(stalled));
 }
 
 // Replicas that accept no messages go first, and then those with the fewest replicas in sync.

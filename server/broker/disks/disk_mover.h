@@ -34,12 +34,14 @@ class DiskMover {
   struct Failure {
     std::chrono::seconds pause{};
     net::Instant retry_at{};
+    std::string repeated_error{};  // empty after the first failure
   };
 
   void run();
   std::vector<Move> plan(const Image& image) const;
   void sort_by_danger(std::vector<Move>& moves, const Image& image) const;
   void note_outcome(const Move& move, const Status& moved);
+  void report_failures() const;
   Status carry_out(const Move& move);
   bool must_give_way(const Move& move) const;
   Status switch_disks(const Move& move);
@@ -52,7 +54,7 @@ class DiskMover {
   const DisksOfLoop disks_of_;
   DiskSet& set_;
   storage::BackgroundJob job_;
-  net::Instant paid_until_{};
+  net::Instant paid_until_{}, planned_at_{};
   std::uint64_t planned_at_changes_ = 0;
   std::map<PartitionId, Failure> failures_;  // forgotten soon after the last attempt
   const net::Promise<> stopped_;

@@ -8,6 +8,7 @@
 #include "server/base/log.h"
 #include "server/broker/keys/partition_keys.h"
 #include "server/broker/log/partition_log.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "storage/background_budget.h"
 
 namespace andyx::server {
@@ -135,6 +136,8 @@ bool KeyIndexer::work(bool is_timer) {
                                                     .write = {.expected = head_, .head = head_}});
   if (!plan(*step, is_timer)) return false;
   is_stepping_ = true;
+  watched_.begin(partition_.loop(), {&problems::kKeyIndexStalled, "update the key index of",
+                                     partition_.topic_id(), partition_.index()});
   const bool reads_log = step->kind >= IndexStep::Kind::kReadLog;
   // Key requests fail during a build, so its share of the time is larger than that of other jobs.
   constexpr std::chrono::minutes kBuildPatience(10);
@@ -227,6 +230,7 @@ void KeyIndexer::plan_restart(IndexStep& step) {
 void KeyIndexer::finished(IndexStep& step) {
   is_stepping_ = false;
   if (!step.stored) {
+    watched_.end(std::unexpected(step.stored.error()));
     if (step.kind == IndexStep::Kind::kReadTail) may_read_tail_ = true;
     // A reader can lose a race against retention, tiering or a truncation.
     const ErrorCode code = step.stored.error().code;
@@ -236,6 +240,7 @@ void KeyIndexer::finished(IndexStep& step) {
                 {{"partition", partition_.describe()}, {"error", error_}});
     return;
   }
+  watched_.end();
   error_.clear();
   const bool is_continued = step.write.head.seed == step.write.expected.seed;
   head_ = *step.stored;

@@ -11,6 +11,7 @@
 
 #include "server/base/memory_budget.h"
 #include "server/broker/keys/index_steps.h"
+#include "server/broker/loop/watched_work.h"
 #include "server/core/keys/index_validity.h"
 
 namespace andyx::server {
@@ -63,6 +64,7 @@ class KeyIndexer {
   std::uint64_t revision_ = 0;
   Offset indexed_at_tail_start_ = 0;
   std::uint64_t build_started_ms_ = 0;  // 0: no build is in progress
+  WatchedWork watched_;
   std::string error_;
   std::string_view why_invalid_;
   std::shared_ptr<bool> pause_;  // null unless a step waits for the background budget

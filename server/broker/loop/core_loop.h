@@ -19,6 +19,7 @@
 #include "server/broker/loop/metadata_catch_up.h"
 #include "server/broker/loop/node.h"
 #include "server/broker/loop/topic_counters.h"
+#include "server/broker/loop/watched_work.h"
 #include "server/core/partition/tail_cache.h"
 #include "server/runtime/deadlines.h"
 
@@ -39,6 +40,7 @@ class CoreLoop {
   MetadataCatchUp& catch_up() { return catch_up_; }
   DeferredOpens& deferred_opens() { return deferred_opens_; }
   FilterQueue& filters() { return filters_; }
+  PendingWork& pending_work() { return pending_work_; }
   const Image& image() const { return *image_; }
   std::shared_ptr<const Image> image_pointer() const { return image_; }
   bool draining() const { return draining_; }
@@ -96,6 +98,7 @@ class CoreLoop {
   ImageWaiters image_waiters_;
   std::atomic<std::uint64_t> turned_ms_{0};
   FilterQueue filters_{*this};
+  PendingWork pending_work_;
   bool draining_ = false;
   net::Task closed_;  // runs when no session is left
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -5,7 +5,7 @@
 #include <array>
 #include <utility>
 
-#include "server/base/log.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/core/metadata/setting_keys.h"
 
 namespace andyx::server {
@@ -34,28 +34,23 @@ std::vector<std::string> ignored_values(const Topic& topic) {
 
 }  // namespace
 
-void IgnoredConfigs::update(std::shared_ptr<const Image> image) {
+Problems IgnoredConfigs::update(std::shared_ptr<const Image> image) {
   const auto before = std::exchange(image_, std::move(image));
-  const std::scoped_lock lock(mutex_);
   decltype(Image::topics_by_id)::each_difference(
       before->topics_by_id, image_->topics_by_id, [&](const auto& was, const auto& is) {
-        const bool was_known = was && findings_.erase(was->id) > 0;
+        if (was) findings_.erase(was->id);
         const auto values = is ? ignored_values(*is) : std::vector<std::string>();
         if (values.empty()) return;
         const std::string summary = fmt::format(
             "topic {} has a configuration from an earlier version that has no effect: {}",
             is->name.path(), fmt::join(values, ", "));
-        findings_[is->id] = {is->name, summary};
-        if (!was_known) log::warn(summary, {{"remedy", kRemedy}});
+        Problem& found = findings_[is->id] = Problem(problems::kIgnoredConfiguration, summary);
+        found.set_topic(*is);
+        found.subject = found.topic;
       });
-}
-
-std::vector<IgnoredConfigs::Finding> IgnoredConfigs::list(std::size_t at_most) const {
-  const std::scoped_lock lock(mutex_);
-  std::vector<Finding> listed;
-  for (auto at = findings_.begin(); at != findings_.end() && listed.size() < at_most; ++at)
-    listed.push_back(at->second);
-  return listed;
+  Problems all;
+  for (const auto& [id, found] : findings_) all.push_back(found);
+  return all;
 }
 
 }  // namespace andyx::server

@@ -19,9 +19,9 @@
 #include "server/base/expired_messages.h"
 #include "server/base/limit_monitor.h"
 #include "server/base/memory_budget.h"
+#include "server/base/node_problems.h"
 #include "server/base/service_hold.h"
 #include "server/broker/loop/allowance.h"
-#include "server/broker/loop/ignored_configs.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/loop/node_pace.h"
 #include "server/broker/loop/partitioner_watch.h"
@@ -120,7 +120,7 @@ struct Node {
   std::atomic<std::uint32_t> connections{0};
   ExpiredMessages expired;
   ClockStatus clock;
-  IgnoredConfigs ignored_configs;
+  const std::shared_ptr<NodeProblems> problems = std::make_shared<NodeProblems>();
   PartitionerWatch partitioners;
   ReplicationThrottle leader_throttle{"leader"}, follower_throttle{"follower"};
   LimitMonitor limit_monitor;

@@ -5,20 +5,24 @@
 #include "server/base/log.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/core/batch/views.h"
+#include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server {
 namespace {
 
-PartitionerWatch::Finding describe_mismatch(const Topic& topic, batch::Partitioner used) {
+Problem describe_mismatch(const Topic& topic, batch::Partitioner used) {
   const std::string_view name = batch::kPartitionerNames.at(std::to_underlying(used));
-  return {
-      topic.name,
+  Problem found{
+      problems::kPartitionerMismatch,
       fmt::format(
           "producers place the keys of topic {} with the partitioner {}, but its setting is {}",
           topic.name.path(), name, batch::kPartitionerNames.at(topic.effective.partitioner)),
       fmt::format(
           "Run andyx-cli topic settings {} --set partitioner={}, or configure those producers to match the setting. Otherwise, messages and tombstones from other clients go to other partitions.",
           topic.name.path(), name)};
+  found.set_topic(topic);
+  found.subject = found.topic;
+  return found;
 }
 
 }  // namespace
@@ -52,22 +56,20 @@ void PartitionerWatch::sample(CoreLoop& here, const Topic& topic, std::uint32_t 
 void PartitionerWatch::report(const Image& image, const Topic& topic, batch::Partitioner used) {
   const std::scoped_lock lock(mutex_);
   if (!mismatches_.insert_or_assign(topic.id, Mismatch{used, net::monotonic_ns()}).second) return;
-  const Finding finding = describe_mismatch(topic, used);
-  (topic.effective.compaction.enabled() ? log::warn : log::info)(finding.summary,
-                                                                 {{"remedy", finding.remedy}});
+  if (const Problem found = describe_mismatch(topic, used); !topic.effective.compaction.enabled())
+    log::info(found.summary, {{"remedy", found.remedy}});
   if (mismatches_.size() < prune_at_) return;
   std::erase_if(mismatches_, [&image](const auto& each) { return !image.find_topic(each.first); });
   prune_at_ = std::max(prune_at_, 2 * mismatches_.size());
 }
 
-std::vector<PartitionerWatch::Finding> PartitionerWatch::list(const Image& image,
-                                                              std::size_t at_most) const {
+Problems PartitionerWatch::list(const Image& image) const {
   constexpr std::uint64_t kShownForNs = 86'400'000'000'000;
   const std::scoped_lock lock(mutex_);
-  std::vector<Finding> listed;
-  for (auto at = mismatches_.begin(); at != mismatches_.end() && listed.size() < at_most; ++at) {
-    const auto topic = image.find_topic(at->first);
-    const auto& [used, noticed_ns] = at->second;
+  Problems listed;
+  for (const auto& [id, mismatch] : mismatches_) {
+    const auto topic = image.find_topic(id);
+    const auto& [used, noticed_ns] = mismatch;
     if (topic && topic->effective.compaction.enabled() &&
         topic->effective.partitioner != std::to_underlying(used) &&
         net::monotonic_ns() - noticed_ns < kShownForNs)

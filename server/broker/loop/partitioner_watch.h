@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "protocol/batch/batch_reader.h"
+#include "server/core/cluster/problem.h"
 #include "server/core/metadata/image.h"
 #include "server/core/partition/partitioner_evidence.h"
 
@@ -19,17 +20,12 @@ class CoreLoop;
 
 class PartitionerWatch {
  public:
-  struct Finding {
-    TopicName topic;
-    std::string summary, remedy;
-  };
-
   // Examines the first 64 batches of a topic on each loop, and then one every 10 seconds.
   void sample(CoreLoop& here, const Topic& topic, std::uint32_t partition,
               const SharedBytes& batch);
   // Returns the compacted topics whose producers have disagreed with the present setting within a
   // day.
-  std::vector<Finding> list(const Image& image, std::size_t at_most) const;
+  Problems list(const Image& image) const;
 
  private:
   struct Mismatch {

@@ -12,6 +12,7 @@
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/replica/partition.h"
 #include "server/broker/source/log_source.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/core/subscription/offset_set.h"
 
 namespace andyx::server {
@@ -81,6 +82,8 @@ void Retention::every_second(TimeUs now_us, std::size_t& reads_left) {
 
 void Retention::look_up(const RetentionCore::Look& look) {
   looking_ = true;
+  watched_.begin(partition_.loop(), {&problems::kRetentionStalled, "apply the retention policy of",
+                                     partition_.topic_id(), partition_.index()});
   const bool size_is_floor = partition_.topic().effective.size_is_floor;
   partition_.location().query<RetentionCore::Found>(
       true,
@@ -90,11 +93,8 @@ void Retention::look_up(const RetentionCore::Look& look) {
       [this, look, life = life_](const Result<RetentionCore::Found>& found) {
         if (life != life_) return;
         looking_ = false;
-        if (!found) {  // asked again in a second
-          log::warn("cannot check a partition for expired messages; retrying in a second",
-                    {{"partition", partition_.describe()}, {"error", found.error().message}});
-          return;
-        }
+        if (!found) return watched_.end(std::unexpected(found.error()));  // retried in a second
+        watched_.end();
         core_.found(look, *found);
         advance();
       });

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "server/broker/group/group_losses.h"
+#include "server/broker/loop/watched_work.h"
 #include "server/core/partition/deletion_candidate.h"
 #include "server/core/partition/retention_core.h"
 
@@ -34,10 +35,12 @@ class Retention {
     core_ = RetentionCore(end);
     candidate_ = {};
     looking_ = false;
+    watched_.end();
     ++life_;
   }
   void set_policy(const RetentionPolicy& policy) {
     core_.set_policy(policy);
+    if (!core_.active()) watched_.end();
     if (core_.soft_start() == 0) candidate_ = {};
   }
   bool active() const { return core_.active(); }
@@ -66,6 +69,7 @@ class Retention {
   DeletionCandidate candidate_;
   GroupLosses group_losses_;
   std::string blocking_group_;  // it needed the start of the log when the groups were last read
+  WatchedWork watched_;
   bool looking_ = false;
   std::uint64_t life_ = 0;
   std::uint64_t unlogged_dead_letters_ = 0;

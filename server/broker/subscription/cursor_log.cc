@@ -13,6 +13,7 @@
 #include "server/broker/source/log_source.h"
 #include "server/broker/subscription/partition_outputs.h"
 #include "server/broker/subscription/subscribed_log.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
@@ -136,6 +137,9 @@ void CursorLog::load() {
   const LocalCopy& copy = log_.copy();
   if (copy.durable < copy.end || loading_ || partition_.due_index().removing()) return;
   loading_ = true;
+  watched_load_.begin(partition_.loop(),
+                      {&problems::kSubscriptionsStalled, "load the subscriptions of",
+                       partition_.topic_id(), partition_.index()});
   loop_.off_loop([this, keep = keep(), life = life_]() mutable {
     auto& shard = *loop_.node().shard;
     auto content = read(shard, id_);
@@ -144,13 +148,19 @@ void CursorLog::load() {
                            removed_to = std::move(removed_to)]() mutable {
       assert(loading_);
       loading_ = false;
-      if (life != life_ || !partition_.is_main()) return partition_.settled();
-      if (!content || !removed_to) {
-        log::error("cannot recover the subscriptions of a partition; retrying",
-                   {{"partition", partition_.describe()},
-                    {"error", content ? removed_to.error().message : content.error().message}});
-        return;  // tried again with the next look at it
+      const bool is_outdated = life != life_ || !partition_.is_main();
+      if (!is_outdated && (!content || !removed_to)) {
+        const Error& error = content ? removed_to.error() : content.error();
+        watched_load_.end(std::unexpected(error));
+        constexpr std::uint64_t kRetryLoadMs = 1'000;
+        loading_ = true;
+        return loop_.run_later(kRetryLoadMs, [this, kept = std::move(keep)] {
+          loading_ = false;
+          partition_.settled();
+        });
       }
+      watched_load_.end();
+      if (is_outdated) return partition_.settled();
       if (waits_for_healing(*content)) return;
       content_ = std::move(*content);
       partition_.cursors_loaded(*removed_to);

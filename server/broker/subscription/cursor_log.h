@@ -21,6 +21,7 @@
 
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
+#include "server/broker/loop/watched_work.h"
 #include "server/broker/replication/replicated_log.h"
 #include "server/core/subscription/cursor_record.h"
 #include "storage/storage_shard.h"
@@ -182,6 +183,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   PartitionId id_;
   ReplicatedLog log_;
   std::optional<Content> content_;  // until the partition serves
+  WatchedWork watched_load_;
   bool loading_ = false;
   std::uint64_t heal_until_ms_ = 0;
   std::uint64_t life_ = 0;  // another one each time its partition becomes main

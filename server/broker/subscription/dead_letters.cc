@@ -12,6 +12,7 @@
 #include "server/broker/calls/follow.h"
 #include "server/broker/subscription/internal_producer.h"
 #include "server/broker/subscription/subscribed_log.h"
+#include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server {
 namespace {
@@ -67,8 +68,11 @@ DeadLetters::DeadLetters(SubscribedLog& partition, const SubscriptionRecord& rec
       progressed_(std::move(progressed)) {}
 
 void DeadLetters::work(std::weak_ptr<bool> alive) {
-  if (busy_ || (!core_.dead_round() && !core_.begin_dead_round())) return;
+  if (busy_) return;
+  if (!core_.dead_round() && !core_.begin_dead_round()) return watched_.end();
   busy_ = true;
+  watched_.begin(partition_.loop(), {&problems::kDeadLettersStalled, "write the dead letters of",
+                                     partition_.topic_id(), partition_.index(), name_});
   partition_.cursor_log().changed(
       id_, [this, alive, keep = partition_.shared_from_this()](Status durable) {
         if (alive.expired()) return;
@@ -217,6 +221,7 @@ void DeadLetters::store(const std::shared_ptr<Round>& round, const Topic& dead) 
 void DeadLetters::finished(const std::shared_ptr<Round>& round) {
   assert(busy_);
   if (!round->failed) {
+    watched_.end();
     busy_ = false;
     if (round->expired > 0) report_expired(round->expired);
     SubscriptionCounts& counts = partition_.loop().topic_counters().of(partition_.topic_id(), id_);
@@ -225,11 +230,7 @@ void DeadLetters::finished(const std::shared_ptr<Round>& round) {
     core_.dead_round_done(round->sequence);
     return progressed_();
   }
-  log::warn("cannot move messages to the dead-letter topic; retrying every second",
-            {{"partition", partition_.describe()},
-             {"subscription", name_},
-             {"error", round->failed->message},
-             {"remedy", round->failed->remedy()}});
+  watched_.end(std::unexpected(*round->failed));
   CoreLoop& loop = partition_.loop();
   loop.deadlines().add(loop.net_loop().now_ms() + kRetryMs, round->alive,
                        [this, alive = round->alive] {

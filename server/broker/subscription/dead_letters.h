@@ -17,6 +17,7 @@
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
+#include "server/broker/loop/watched_work.h"
 #include "server/core/subscription/subscription_core.h"
 
 namespace andyx::server {
@@ -51,6 +52,7 @@ class DeadLetters {
   std::string name_;  // of the subscription
   SubscriptionCore& core_;
   std::function<void()> progressed_;
+  WatchedWork watched_;
   bool busy_ = false;
 };
 

@@ -5,6 +5,7 @@
 
 #include "server/base/log.h"
 #include "server/broker/subscription/subscribed_log.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/core/partition/due_row.h"
 
 namespace andyx::server {
@@ -178,14 +179,17 @@ bool DueIndex::read_in_background(std::optional<DueKey> after, std::optional<Due
     auto& loop = loop_.net_loop();
     loop.post([this, keep = std::move(keep), life, chunk = std::move(chunk),
                found = std::move(found)]() mutable {
+      watched_.end(chunk || life != life_ ? Status{} : std::unexpected(chunk.error()));
       if (life != life_) return;
       reading_ = false;
-      if (chunk) return found(*chunk);
-      log::warn("cannot read the delayed message index; retrying",
-                {{"partition", partition_.describe()}, {"error", chunk.error().message}});
+      if (chunk) found(*chunk);
     });
   };
   reading_ = loop_.node().read_pool->submit_background(std::move(job));
+  if (reading_)
+    watched_.begin(partition_.loop(),
+                   {&problems::kSubscriptionsStalled, "read the delayed messages of",
+                    partition_.topic_id(), partition_.index()});
   return reading_;
 }
 

@@ -14,6 +14,7 @@
 
 #include "protocol/base/error.h"
 #include "protocol/batch/batch_reader.h"
+#include "server/broker/loop/watched_work.h"
 #include "server/core/partition/due_summary.h"
 #include "storage/storage_shard.h"
 
@@ -112,11 +113,12 @@ class DueIndex {
   DueKey clean_to_;      // no rows up to here
   std::optional<DueKey> added_meanwhile_;  // the lowest one, while passed rows are being removed
   DueKey removed_to_;                      // what was removed lies up to here
-  bool reading_ = false;                   // in the background
-  bool replica_rows_ = false;              // of a replica: there may be rows
-  std::uint32_t replica_seconds_ = 0;      // since it last looked
-  std::uint32_t removals_ = 0;             // writes under way
-  std::uint64_t life_ = 0;                 // another one after suspend() and resume()
+  WatchedWork watched_;
+  bool reading_ = false;               // in the background
+  bool replica_rows_ = false;          // of a replica: there may be rows
+  std::uint32_t replica_seconds_ = 0;  // since it last looked
+  std::uint32_t removals_ = 0;         // writes under way
+  std::uint64_t life_ = 0;             // another one after suspend() and resume()
   bool closed_ = false;
 };
 

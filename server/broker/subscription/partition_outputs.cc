@@ -7,6 +7,7 @@
 #include "server/broker/memory/waiting_memory.h"
 #include "server/broker/subscription/internal_producer.h"
 #include "server/broker/subscription/subscribed_log.h"
+#include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server {
 namespace {
@@ -81,6 +82,12 @@ void PartitionOutputs::close(const Error& reason) {
 void PartitionOutputs::send() {
   CoreLoop& loop = partition_.loop();
   for (Outbox::Run& run : core_.take_runs()) {
+    watched_[run.target].begin(partition_.loop(), {&problems::kOutputsStalled,
+                                                   "write outputs from",
+                                                   partition_.topic_id(),
+                                                   partition_.index(),
+                                                   {},
+                                                   run.target.topic});
     StatusDone done = [this, alive = std::weak_ptr(alive_), target = run.target](Status stored) {
       if (!alive.expired()) sent(target, stored);
     };
@@ -107,17 +114,14 @@ void PartitionOutputs::sent(const OutputTarget& target, const Status& stored) {
   const bool is_deleted =
       topic ? topic->created_us != target.created_us : target.topic < loop.image().next_topic_id;
   if (!stored && !is_deleted) {
-    if (core_.run_failed(target))
-      log::warn("cannot write the outputs of acknowledgements; retrying",
-                {{"partition", partition_.describe()},
-                 {"topic_id", target.topic},
-                 {"error", stored.error().message},
-                 {"remedy", stored.error().remedy()}});
+    core_.run_failed(target);
+    watched_[target].end(stored);
     return loop.deadlines().add(loop.net_loop().now_ms() + kRetryOutputsMs, alive_, [this, target] {
       core_.retry(target);
       send();
     });
   }
+  watched_.erase(target);
   const std::uint64_t messages = core_.run_ended(target);
   if (!stored)
     log::warn(

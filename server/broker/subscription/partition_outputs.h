@@ -5,11 +5,13 @@
 // serving.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include "server/base/memory_budget.h"
+#include "server/broker/loop/watched_work.h"
 #include "server/broker/subscription/cursor_log.h"
 #include "server/core/subscription/outbox.h"
 #include "server/runtime/done.h"
@@ -48,8 +50,9 @@ class PartitionOutputs {
   SubscribedLog& partition_;
   Outbox core_;
   MemoryCharge memory_;
-  std::vector<Waiter> waiters_;  // oldest first; await() bounds them
-  bool rewrites_ = false;        // change_lost() has set a deadline
+  std::map<OutputTarget, WatchedWork> watched_;  // the targets that have a run
+  std::vector<Waiter> waiters_;                  // oldest first; await() bounds them
+  bool rewrites_ = false;                        // change_lost() has set a deadline
   bool awaits_trim_ = false, is_trim_due_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

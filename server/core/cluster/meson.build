@@ -9,6 +9,8 @@ cluster_core_sources = files(
   'divergence.cc',
   'scores.cc',
   'cluster_status.cc',
+  'cluster_problems.cc',
+  'problem.cc',
   'departures.cc',
   'formation.cc',
   'introduction.cc',

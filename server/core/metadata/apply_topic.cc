@@ -8,6 +8,7 @@
 #include "server/core/metadata/deleted_topics.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/placement.h"
+#include "server/core/metadata/problem_mutes.h"
 #include "server/core/metadata/protection.h"
 #include "server/core/metadata/topic_growth.h"
 #include "server/core/replication/record_rules.h"
@@ -289,6 +290,7 @@ Outcome DeleteTopicCommand::apply(Image& image, TimeUs) const {
   image.loads.changed(topic->id, topic->partitions(), {});
   image.subscription_count -= topic->subscriptions.size();
   remember_deleted_topic(image, *topic);
+  forget_accepted_discards(image, *topic);
   image.topics.erase(topic->name);
   image.topics_by_id.erase(topic->id);
   return {};

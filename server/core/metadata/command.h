@@ -518,6 +518,21 @@ struct SalvageTopicCommand {
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
+// Mutes a problem, or accepts a loss. If it does neither, it removes an earlier entry.
+struct ProblemMute {
+  std::string problem{};  // an id, or a code
+  TimeUs until_us = 0;
+  bool covers_errors = false;
+  std::uint64_t accepted_messages = 0;
+  TopicId topic = 0;              // if set, the entry is dropped after this topic has been deleted
+  std::uint64_t fingerprint = 0;  // if set, the problem is muted only while it has this one
+};
+struct MuteProblemsCommand {
+  std::vector<ProblemMute> mutes{};
+  static constexpr FeatureLevel kLevel = FeatureLevel::kVisibleProblems;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
 // These three fail with kSchemaConflict if the registry is no longer as it was checked.
 struct RegisterSchemaCommand {
   SubjectRevision checked{};
@@ -558,7 +573,7 @@ struct Command
             ConfigureGroupCommand, AssignReplicasCommand, ConfigureClusterCommand,
             SetClientQuotasCommand, LoseReplicaCommand, ChangePartitionsCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
-            ConfigureSubjectCommand, SalvageTopicCommand> {
+            ConfigureSubjectCommand, SalvageTopicCommand, MuteProblemsCommand> {
   using OneOf::OneOf;
 };
 
@@ -578,7 +593,7 @@ struct Wish
             CreateAclsCommand, DeleteAclsCommand, ConfigureGroupCommand, AssignReplicasCommand,
             ConfigureClusterCommand, SetClientQuotasCommand, LoseReplicaCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
-            ConfigureSubjectCommand, CatchUpProposal, SalvageTopicCommand> {
+            ConfigureSubjectCommand, CatchUpProposal, SalvageTopicCommand, MuteProblemsCommand> {
   using OneOf::OneOf;
 };
 

@@ -23,6 +23,7 @@ metadata_core_sources = files(
   'backup_records.cc',
   'client_quotas.cc',
   'command.cc',
+  'problem_mutes.cc',
   'content_hash.cc',
   'deleted_topics.cc',
   'discarded.cc',

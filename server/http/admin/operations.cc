@@ -15,7 +15,6 @@
 #include "server/broker/loop/core_loop.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
-#include "server/http/status/problems.h"
 
 namespace andyx::server::http {
 namespace {
@@ -72,12 +71,6 @@ void show_node(AdminCall& call) {
   const auto node = parse_number<std::uint32_t>(call.request.place("node"));
   if (!node || *node == 0) return call.respond(no_number("the node id"));
   call.run(node_status, then_show(cli::node_json), *node);
-}
-
-void list_problems(AdminCall& call) {
-  call.run(cluster_status, [](AdminCall& same, const Result<client::ClusterStatus>& cluster) {
-    if (!same.failed(cluster)) respond_with_problems(same, *cluster);
-  });
 }
 
 void change_node(AdminCall& call) {
@@ -162,8 +155,6 @@ void add_operations(std::vector<Route>& routes) {
       routes.end(),
       {{"GET", "/api/v3/clusters", by_api<show_cluster>, "Get the status of the cluster", "", "",
         "cluster"},
-       {"GET", "/api/v3/activities/problems", by_api<list_problems>,
-        "List what needs attention, with each cause reported once", "", "", "problems"},
        {"GET", "/api/v3/clusters/nodes", by_api<show_nodes>, "List the nodes of the cluster", "",
         "", "nodes"},
        {"GET", "/api/v3/clusters/nodes/current", by_api<show_this_node>,

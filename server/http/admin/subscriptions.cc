@@ -16,6 +16,7 @@
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
+#include "server/http/status/problems.h"
 
 namespace andyx::server::http {
 namespace {
@@ -57,7 +58,11 @@ void list_subscriptions(AdminCall& call) {
 }
 
 void describe_subscription(AdminCall& call) {
-  call.run(server::describe_subscription, then_show(subscription_text));
+  call.run(server::describe_subscription, [](AdminCall& same, const Result<Described>& found) {
+    if (!same.failed(found))
+      respond_with_problems(same, subscription_text(*found), (*found)->topic->name.path(),
+                            same.name);
+  });
 }
 
 // Continues with `next`, unless `start` is an offset beyond the end of the topic.

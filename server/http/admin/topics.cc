@@ -14,6 +14,7 @@
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
+#include "server/http/status/problems.h"
 
 namespace andyx::server::http {
 namespace {
@@ -76,7 +77,11 @@ Status check_not_a_key(const AdminCall& call) {
 }
 
 void get_topic(AdminCall& call) {
-  if (!call.failed(check_not_a_key(call))) show_topic(call);
+  if (call.failed(check_not_a_key(call))) return;
+  call.run(server::describe_topic, [](AdminCall& same, const Result<TopicDescription>& found) {
+    if (!same.failed(found))
+      respond_with_problems(same, topic_text(*found), found->topic->name.path());
+  });
 }
 
 // Makes it, or makes it so: more partitions, another number of copies.

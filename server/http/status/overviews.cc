@@ -13,6 +13,7 @@
 #include "server/broker/group/group_positions.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/session/dead_letter_access.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/name_search.h"
@@ -134,8 +135,8 @@ void lagging_json(Admitted<Action::kOverview> admitted, std::uint64_t limit,
                       {"blocked_code", blocked_reason(one.blocked).code}});
     }
     cli::Json body{{"subscriptions", std::move(list)}, {"silent_nodes", lagging.silent}};
-    for (const NodeWarning& warning : lagging.warnings) {
-      if (warning.code == kGroupsMissing) body["note"] = warning.summary;
+    for (const Problem& warning : lagging.problems) {
+      if (warning.code == problems::kGroupsMissing.code) body["note"] = warning.summary;
     }
     done(cli::json_line(body));
   };

@@ -1,13 +1,16 @@
-// What needs attention in the cluster, with each cause reported once.
-//
-// Thread: the HTTP loop.
+// Adds problems to descriptions. Thread: the HTTP loop.
 #pragma once
 
+#include <string>
+
+#include "clients/text/show_text.h"
 #include "server/http/admin_call.h"
 
 namespace andyx::server::http {
 
-// Responds with the problems of `cluster` and of the topics that the session may see.
-void respond_with_problems(AdminCall& call, const client::ClusterStatus& cluster);
+// Responds with the description of a topic or of one of its subscriptions, and the problems that
+// the nodes have raised for it.
+void respond_with_problems(AdminCall& call, cli::Json description, const std::string& topic,
+                           const std::string& subscription = {});
 
 }  // namespace andyx::server::http

@@ -221,6 +221,8 @@ inline std::map<Body, client::Fill> make_examples() {
   add(Body::ClusterErase, request(protocol::CreateClusterErase, std::uint32_t{9}));
   add(Body::ErasureStatus, request(protocol::CreateErasureStatus));
   add(Body::DiskCommand, request(protocol::CreateDiskCommand, std::uint32_t{9}));
+  add(Body::ProblemList, request(protocol::CreateProblemList));
+  add(Body::ProblemMute, request(protocol::CreateProblemMute));
   add(Body::NodeCall, request(protocol::CreateNodeCall));
   add(Body::BackupCreate, request(protocol::CreateBackupCreate));
   add(Body::BackupList, request(protocol::CreateBackupList));

@@ -11,6 +11,7 @@
 
 #include "andyx/cluster.h"
 #include "andyx/message_batch.h"
+#include "andyx/problems.h"
 #include "andyx/scopes.h"
 #include "andyx/types.h"
 #include "andyx/users.h"
@@ -369,6 +370,11 @@ class Admin {
   // reached the requested_pass of this result. Requires servers of version 0.4.0 or later.
   Result<ErasureStatus> erase_deleted(NodeId node = 0);
   Result<ErasureStatus> erasure_status(NodeId node = 0);
+  // These three require servers of version 0.6.0 or later. `problem` is an id or a code. A duration
+  // of 0 undoes a mute or an acceptance.
+  Result<ProblemListing> problems(const ProblemOptions& options = {});
+  Status mute_problem(const std::string& problem, std::uint64_t duration_ms);
+  Status accept_loss(const std::string& problem);
   // The metadata as a backup file (docs/protocol.md), not older than what the controller had when
   // it was asked; without a controller, what a node has.
   Result<std::vector<std::uint8_t>> metadata_backup();

@@ -165,6 +165,9 @@ const (
 	BodyMirrorAppendReply      Body = 155
 	BodyKeyRead                Body = 156
 	BodyKeyReadReply           Body = 157
+	BodyProblemList            Body = 158
+	BodyProblemMute            Body = 159
+	BodyProblemReply           Body = 160
 )
 
 var EnumNamesBody = map[Body]string{
@@ -326,6 +329,9 @@ var EnumNamesBody = map[Body]string{
 	BodyMirrorAppendReply:      "MirrorAppendReply",
 	BodyKeyRead:                "KeyRead",
 	BodyKeyReadReply:           "KeyReadReply",
+	BodyProblemList:            "ProblemList",
+	BodyProblemMute:            "ProblemMute",
+	BodyProblemReply:           "ProblemReply",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -487,6 +493,9 @@ var EnumValuesBody = map[string]Body{
 	"MirrorAppendReply":      BodyMirrorAppendReply,
 	"KeyRead":                BodyKeyRead,
 	"KeyReadReply":           BodyKeyReadReply,
+	"ProblemList":            BodyProblemList,
+	"ProblemMute":            BodyProblemMute,
+	"ProblemReply":           BodyProblemReply,
 }
 
 func (v Body) String() string {

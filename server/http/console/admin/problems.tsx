@@ -8,7 +8,7 @@ import type { ClusterNode } from "./cluster_status";
 import { forecastFullDisk } from "./disk_forecast";
 
 const kInitiallyShown = 5;
-const kNodeCodes = ["node_note", "low_disk", "disk_forecast"];
+const kNodeCodes = ["node_note", "low_disk", "disk_forecast", "reclaim_stalled", "disk_move_stalled"];
 const kBackupCodes = [
   "backup_failing",
   "object_damaged",
@@ -28,6 +28,7 @@ interface ClusterProblem {
   nodes: number[];
   topic?: string;
   subscription?: string;
+  muted_until?: string | null;
 }
 
 // The response of /activities/problems.
@@ -69,8 +70,9 @@ function detailsOf({ code, nodes, topic, subscription }: ClusterProblem): string
 }
 
 function Banner({ problem }: { problem: ClusterProblem }) {
+  const alarming = problem.severity === "error" ? "box bad" : "box warn";
   return (
-    <div className={problem.severity === "error" ? "box bad" : "box warn"}>
+    <div className={problem.muted_until ? "box" : alarming}>
       <p>
         <strong>{problem.summary}</strong> <a href={detailsOf(problem)}>Details</a>
       </p>
@@ -82,6 +84,7 @@ function Banner({ problem }: { problem: ClusterProblem }) {
         </ul>
       )}
       {problem.remedy && <p className="remedy">{problem.remedy}</p>}
+      {problem.muted_until && <p className="about">It is muted until {problem.muted_until}.</p>}
     </div>
   );
 }

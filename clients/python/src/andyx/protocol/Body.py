@@ -161,3 +161,6 @@ class Body(object):
     MirrorAppendReply = 155
     KeyRead = 156
     KeyReadReply = 157
+    ProblemList = 158
+    ProblemMute = 159
+    ProblemReply = 160

@@ -1,0 +1,112 @@
+#include "server/api/own_problems.h"
+
+#include <fmt/format.h>
+#include <cstdlib>
+#include <utility>
+
+#include "server/backup/backups.h"
+#include "server/broker/disks/disk_reports.h"
+#include "server/broker/loop/node.h"
+#include "server/broker/loop/watched_work.h"
+#include "server/broker/session/access.h"
+#include "server/broker/session/session.h"
+#include "server/core/cluster/problem_kinds.h"
+
+namespace andyx::server {
+namespace {
+
+void add_disk_problems(const Node& node, Problems& all) {
+  const NodeId id = node.config.node_id;
+  for (const DiskReport& disk : report_disks(node)) {
+    const auto& [stalled_ms, error] = disk.status.reclaiming;
+    if (stalled_ms == 0 || disk.is_offline()) continue;  // The node's note reports an offline disk.
+    Problem& found = all.emplace_back(stalled_problem(
+        problems::kReclaimStalled, fmt::format("node {} cannot free space in {}", id, disk.path),
+        stalled_ms, error));
+    found.nodes = {id};
+    found.subject = fmt::format("{}:{}", id, disk.path);
+    found.tenant = kOperatorsOnly;
+  }
+  if (const std::string error = node.shard->status().erasure.error; !error.empty()) {
+    Problem& found = all.emplace_back(
+        problems::kErasureFailed,
+        fmt::format("node {} could not erase all deleted messages: {}", id, error));
+    found.nodes = {id};
+    found.tenant = kOperatorsOnly;
+  }
+}
+
+void add_clock_problem(const Node& node, Problems& all) {
+  const TimeUs error_us = node.clock.error_us;
+  if (error_us == 0) return;
+  const NodeId id = node.config.node_id;
+  Problem& found = all.emplace_back(
+      problems::kWrongClock,
+      fmt::format(
+          "the clock of node {} is {} seconds {} the other nodes, and it uses {}", id,
+          std::abs(error_us) / 1'000'000, error_us > 0 ? "ahead of" : "behind",
+          net::environment().agreed_clock_offset_us != 0 ? "the cluster's time" : "its own time"));
+  found.nodes = {id};
+  found.subject = std::to_string(id);
+}
+
+void add_backup_problems(const Node& node, Problems& all) {
+  const auto health = backup_health(node);
+  if (!health) return;
+  for (const auto& [kind, error] : health->problems) {
+    const char* const prefix =
+        kind.code == kBackupFailing.code ? "the latest backup has failed: " : "";
+    all.emplace_back(problem_kind(kind.code), prefix + error.message, error.borrowed_remedy())
+        .tenant = kOperatorsOnly;
+  }
+}
+
+void add_limit_problems(const Node& node, Problems& all) {
+  for (const LimitUse& use : node.limit_monitor.fullest()) {
+    if (!is_nearly_reached(use)) continue;
+    const LimitText& text = limit_text(use.kind);
+    Problem& found =
+        all.emplace_back(problems::kLimitNearlyReached, describe_limit_use(use), text.remedy);
+    found.subject = fmt::format("{}:{}", use.tenant, text.name);
+    found.tenant = use.tenant;
+  }
+}
+
+// The subject is TENANT/PRODUCT/COMPONENT/ID.
+Place place_of_open_transaction(std::string_view subject) {
+  const std::size_t end = subject.find('/', subject.find('/', subject.find('/') + 1) + 1);
+  return Place::of_transaction(subject.substr(0, end), subject.substr(end + 1));
+}
+
+}  // namespace
+
+Problems own_problems(const Node& node) {
+  const auto image = node.controller->image();
+  Problems polled = node.partitioners.list(*image);
+  add_disk_problems(node, polled);
+  add_clock_problem(node, polled);
+  add_backup_problems(node, polled);
+  add_limit_problems(node, polled);
+  node.problems->report("polled", std::move(polled));
+  Problems all = node.problems->list();
+  apply_mutes(all, *image, net::wall_time_us());
+  return all;
+}
+
+bool shows_problem(Session& session, const Problem& problem) {
+  const Access& access = session.access();
+  if (problem.code == problems::kOpenTransaction.code)
+    return !access.checks() ||
+           access.permits(session, Right::kDescribe, place_of_open_transaction(problem.subject));
+  if (problem.topic_id == 0) return shows_problems_of(session, problem.tenant);
+  const auto topic = session.image().find_topic(problem.topic_id);
+  return topic && access.shows(session, *topic);
+}
+
+bool shows_problems_of(const Session& session, const std::string& tenant) {
+  const Access& access = session.access();
+  return tenant.empty() || access.shows_all_quotas(session) ||
+         (tenant != kOperatorsOnly && access.shows(session, LevelPath{Level::kTenant, tenant}));
+}
+
+}  // namespace andyx::server

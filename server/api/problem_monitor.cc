@@ -1,0 +1,58 @@
+#include "server/api/problem_monitor.h"
+
+#include <utility>
+
+#include "server/api/cluster_overview.h"
+#include "server/api/own_problems.h"
+#include "server/api/problem_survey.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/core/cluster/problem_kinds.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint64_t kMonitorEveryMs = 5'000, kChecksPerSurvey = 12;
+
+void record_cluster_problems(CoreLoop& loop) {
+  const Node& node = loop.node();
+  const bool is_controller = node.controller->leading();
+  if (!is_controller && node.controller->leader() != 0) return node.problems->report("cluster", {});
+  find_cluster_condition(loop, [&node, is_controller](const ClusterCondition& cluster) {
+    Problems found = cluster_problems(cluster, {});
+    if (!is_controller)
+      std::erase_if(found,
+                    [](const Problem& one) { return one.code != problems::kNoController.code; });
+    node.problems->report("cluster", std::move(found));
+  });
+}
+
+void record_survey(CoreLoop& loop) {
+  survey_problems(loop, {}, [&node = loop.node()](ProblemReport report) {
+    std::erase_if(report.problems, [](const Problem& one) {
+      return problem_kind(one.code).origin != ProblemOrigin::kSurvey;
+    });
+    node.problems->report("survey", std::move(report.problems));
+  });
+}
+
+void schedule_problem_check(CoreLoop& loop, std::uint64_t number) {
+  loop.run_later(kMonitorEveryMs, [&loop, number] {
+    const Node& node = loop.node();
+    if (node.stopping || loop.draining()) return;
+    own_problems(node);
+    record_cluster_problems(loop);
+    if (!node.controller->leading())
+      node.problems->report("survey", {});
+    else if (number % kChecksPerSurvey == 0 && node.problems->take_metrics_were_read())
+      record_survey(loop);
+    schedule_problem_check(loop, number + 1);
+  });
+}
+
+}  // namespace
+
+void monitor_problems(CoreLoop& loop) {
+  loop.net_loop().post([&loop] { schedule_problem_check(loop, 1); });
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,200 @@
+#include "server/api/problem_survey.h"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "protocol/auth/dead_letter_topic.h"
+#include "protocol/base/blocked_reason.h"
+#include "protocol/base/count_text.h"
+#include "protocol/base/duration_text.h"
+#include "protocol/base/escaped_text.h"
+#include "server/api/activity.h"
+#include "server/api/cluster_overview.h"
+#include "server/api/lagging.h"
+#include "server/broker/calls/transaction_calls.h"
+#include "server/broker/loop/across_loops.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/dead_letter_access.h"
+#include "server/broker/subscription/subscription_start.h"
+#include "server/core/cluster/problem_kinds.h"
+
+namespace andyx::server {
+namespace {
+
+// This is also the time after which Kafka's default timeout aborts a transaction.
+constexpr std::uint64_t kLongLagMs = 60'000;
+
+struct SurveyFindings {
+  ProblemsDone done;  // empty after the response
+  std::optional<ClusterCondition> cluster;
+  Lagging raised;   // requested separately, because a node with a slow disk can still report these
+  Lagging lagging;  // only subscriptions whose oldest message has waited for long
+  std::vector<std::pair<TopicId, std::string>> dead_letter_topics;  // with the paths of the sources
+  std::vector<StoredTransaction> open_transactions;
+  SharedSurvey topics = std::make_shared<const TopicSurvey>();
+};
+
+void add_lag_problem(const LaggingSubscription& one, const TopicSurvey& survey, Problems& all) {
+  const auto add = [&](const ProblemKind& kind, std::string_view state,
+                       std::string_view remedy = {}) {
+    Problem& found = all.emplace_back(kind,
+                                      fmt::format("subscription {} on topic {} {}", one.name,
+                                                  short_topic_name(one.topic->name.path()), state),
+                                      remedy);
+    found.effects = {fmt::format("Its lag is {}, and the oldest is {} old.",
+                                 count_text(one.lag_messages, "message"),
+                                 short_duration_ms(one.lag_ms))};
+    found.set_topic(*one.topic);
+    found.subscription = one.name;
+    found.since_us = net::wall_time_us() - static_cast<TimeUs>(one.lag_ms * 1'000);
+  };
+  const BlockedReason reason = blocked_reason(one.blocked);
+  const auto record = find_subscription(*one.topic, one.name);
+  const ReaderId reader = record ? (*record)->id : reader_of_group(one.name);
+  if (reason.code == "no_consumer") {
+    add(problems::kNoConsumer, "has no consumer");
+  } else if (reason.code == "paused") {
+    add(problems::kSubscriptionBlocked, "is paused",
+        "Resume it when its consumers can work again.");
+  } else if (reason.code == "rate_reduced" || (!reason.healthy && one.in_flight == 0)) {
+    add(problems::kSubscriptionBlocked, fmt::format("is blocked: {}", reason.description));
+  } else if (survey.of(one.topic->id).per_second.messages_in >
+             survey.of(one.topic->id, reader).per_second.messages_out) {
+    add(problems::kFallingBehind, "is falling behind",
+        reason.code == "rate_limited" ? "Raise its rate limit, or produce fewer messages." : "");
+  }
+}
+
+void add_transaction_problem(const StoredTransaction& open, Problems& all) {
+  const auto age_ms =
+      static_cast<std::uint64_t>(std::max<TimeUs>(net::wall_time_us() - open.started_us, 0)) /
+      1'000;
+  if (age_ms < kLongLagMs) return;
+  const std::string id = escape_field(open.key.id);
+  const std::string& name_space = open.key.name_space;
+  Problem& found = all.emplace_back(problems::kOpenTransaction,
+                                    fmt::format("the transaction of {} in {} has been open for {}",
+                                                id, name_space, short_duration_ms(age_ms)));
+  found.effects = {
+      "Subscriptions, searches and read_committed consumers cannot read the later messages of its partitions."};
+  found.subject = name_space + '/' + id;
+  found.tenant = name_space.substr(0, name_space.find('/'));
+  found.since_us = open.started_us;
+}
+
+void add_dead_letter_problems(const SurveyFindings& findings, Problems& all) {
+  for (const auto& [id, source] : findings.dead_letter_topics) {
+    const std::uint64_t waiting = findings.topics->of(id).waiting_dead_letters;
+    if (waiting == 0) continue;
+    Problem& found = all.emplace_back(problems::kDeadLetters,
+                                      fmt::format("topic {} has {}", short_topic_name(source),
+                                                  count_text(waiting, "waiting dead letter")));
+    found.topic = source;
+    found.tenant = source.substr(0, source.find('/'));
+    found.topic_id = id;
+    found.messages = waiting;
+  }
+}
+
+ProblemReport full_report(const SurveyFindings& findings) {
+  const Lagging& lagging = findings.lagging;
+  ProblemReport report{.omitted = findings.raised.omitted_problems};
+  for (const auto* silent : {&lagging.silent, &findings.raised.silent, &findings.topics->silent}) {
+    for (const NodeId node : *silent) {
+      if (std::ranges::count(report.silent, node) == 0) report.silent.push_back(node);
+    }
+  }
+  Problems& all = report.problems;
+  if (findings.cluster) all = cluster_problems(*findings.cluster, report.silent);
+  for (const Lagging* from : {&findings.raised, &lagging})
+    all.insert(all.end(), from->problems.begin(), from->problems.end());
+  merge_problems(all);
+  for (const StoredTransaction& open : findings.open_transactions)
+    add_transaction_problem(open, all);
+  add_dead_letter_problems(findings, all);
+  for (const LaggingSubscription& one : lagging.subscriptions)
+    add_lag_problem(one, *findings.topics, all);
+  std::map<std::string, TimeUs> start_times;
+  for (const Problem& one : findings.raised.recorded) start_times.emplace(one.id(), one.since_us);
+  for (Problem& one : all) {
+    if (one.since_us == 0)
+      one.since_us = start_times[one.code == problems::kNoController.code ? one.code : one.id()];
+  }
+  return report;
+}
+
+// Returns the topics whose rates or dead letters are needed.
+std::vector<TopicId> select_topics(const Image& image, SurveyFindings& findings) {
+  auto& subscriptions = findings.lagging.subscriptions;
+  std::erase_if(subscriptions, [](const LaggingSubscription& one) {
+    return one.lag_ms < kLongLagMs || tracks_dead_letters(one.name);
+  });
+  alternate_topics(subscriptions);
+  std::vector<TopicId> topics;
+  topics.reserve(subscriptions.size());
+  for (const LaggingSubscription& one : subscriptions) topics.push_back(one.topic->id);
+  for (const Topic& topic : image.topics) {
+    if (!is_dead_letter_topic(topic.name.topic)) continue;
+    if (auto source = dead_letter_source(image, topic.name.path())) {
+      findings.dead_letter_topics.emplace_back(topic.id, std::move(*source));
+      topics.push_back(topic.id);
+    }
+  }
+  return topics;
+}
+
+void collect_raised_problems(CoreLoop& here, const std::string& topic, ProblemsDone done) {
+  collect_lagging(
+      here, {.problems_only = true, .topic = topic},
+      [&here, respond = std::move(done)](Lagging found) mutable {
+        for (const NodeId id : found.silent) {
+          if (const auto node = here.image().find_node(id); node && node->alive)
+            found.problems.push_back(silent_node_problem(id));
+        }
+        respond({std::move(found.problems), found.omitted_problems, std::move(found.silent)});
+      });
+}
+
+}  // namespace
+
+void survey_problems(CoreLoop& here, const ProblemQuery& query, ProblemsDone done) {
+  if (query.is_brief) return collect_raised_problems(here, query.topic, std::move(done));
+  const auto findings = std::make_shared<SurveyFindings>();
+  findings->done = std::move(done);
+  const auto respond = [](SurveyFindings& found) {
+    if (found.done) std::exchange(found.done, nullptr)(full_report(found));
+  };
+  const auto all =
+      std::make_shared<OnLastRelease>(here, [findings, respond] { respond(*findings); });
+  // Calls to other nodes have time limits, but this node's own loops and reads have none.
+  constexpr std::uint64_t kSurveyMs = 4ULL * limits::kNodeGatherMs;
+  here.run_later(kSurveyMs, [self = here.node_id(), weak = std::weak_ptr(findings), respond] {
+    const auto late = weak.lock();
+    if (!late) return;
+    late->raised.silent.push_back(self);
+    late->raised.problems.push_back(silent_node_problem(self));
+    respond(*late);
+  });
+  collect_lagging(here, {.problems_only = true, .topic = query.topic},
+                  [findings, all](Lagging raised) { findings->raised = std::move(raised); });
+  find_cluster_condition(
+      here, [findings, all](const ClusterCondition& cluster) { findings->cluster = cluster; });
+  // If a coordinator is unavailable, other problems report the cause.
+  collect_transactions(here, {.open_only = true}, TransactionScope::kCluster,
+                       [findings, all](Result<std::vector<StoredTransaction>> open) {
+                         if (open) findings->open_transactions = std::move(*open);
+                       });
+  collect_lagging(here, {.topic = query.topic}, [&here, findings, all](Lagging lagging) {
+    findings->lagging = std::move(lagging);
+    collect_survey(here, select_topics(here.image(), *findings), true,
+                   [findings, all](const Result<SharedSurvey>& survey) {
+                     if (survey) findings->topics = *survey;
+                   });
+  });
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,153 @@
+#include "server/api/problems.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/base/duration_text.h"
+#include "protocol/base/try_done.h"
+#include "server/api/own_problems.h"
+#include "server/broker/calls/follow.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/broker/session/access.h"
+#include "server/broker/session/session.h"
+#include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/problem_mutes.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::size_t kMaxProblemsShown = 100, kMaxProblemIdBytes = 2'000;
+constexpr std::uint64_t kMaxMuteMs = 90 * 86'400'000ULL;
+
+// The problems of nodes and replicas do not list their topics, so they can concern any.
+bool concerns_topic(const Problem& one, const std::string& topic) {
+  return topic.empty() || one.topic == topic || one.code == problems::kNodeSilent.code ||
+         one.code == problems::kUnderReplicated.code || one.code == problems::kNodeNote.code ||
+         (one.is_error && problem_kind(one.code).origin == ProblemOrigin::kCluster);
+}
+
+ProblemReport visible_report(Session& session, const std::string& topic, ProblemReport report) {
+  const TimeUs now_us = net::wall_time_us();
+  std::erase_if(report.problems, [&](const Problem& one) {
+    return !concerns_topic(one, topic) || !shows_problem(session, one);
+  });
+  apply_mutes(report.problems, session.image(), now_us);
+  for (Problem& one : report.problems) {
+    one.summary = as_sentence(std::move(one.summary));
+    if (one.code == problems::kDeadLetters.code) report.waiting_dead_letters += one.messages;
+  }
+  if (session.access().shows_all_quotas(session)) {
+    for (ProblemMute& mute : list_mutes(session.image())) {
+      if (mute.until_us > now_us && report.mutes.size() < kMaxProblemsShown)
+        report.mutes.push_back(std::move(mute));
+    }
+  } else {
+    report.omitted = 0;  // What the nodes have left out can belong to other tenants.
+  }
+  report.omitted += limit_problems(report.problems, kMaxProblemsShown);
+  return report;
+}
+
+Status check_mute(const MuteRequest& request) {
+  const ProblemKind& kind =
+      problem_kind(std::string_view(request.problem).substr(0, request.problem.find(':')));
+  if (kind.code.empty() || request.problem.size() > kMaxProblemIdBytes)
+    return fail(ErrorCode::kBadArgument, "this is neither the code nor the id of a problem",
+                "Run andyx-cli problems, which prints the ids.");
+  if (request.duration_ms > kMaxMuteMs)
+    return fail(ErrorCode::kBadArgument, "a problem can be muted for at most 90 days",
+                "Specify a shorter duration.");
+  if (request.accepts_loss && request.duration_ms != 0)
+    return fail(ErrorCode::kBadArgument, "accepting a loss has no duration",
+                "Either accept the problem or mute it.");
+  if (request.accepts_loss && !kind.is_loss)
+    return fail(ErrorCode::kBadArgument,
+                std::string(kind.code) + " is not a loss, so it cannot be accepted",
+                "Fix its cause, or mute it for a time.");
+  return {};
+}
+
+void propose_mutes(CoreLoop& here, std::vector<ProblemMute> mutes, StatusDone done) {
+  if (mutes.empty())
+    return done(fail(
+        ErrorCode::kBadArgument, "the cluster does not have this problem now",
+        "Run andyx-cli problems, which prints the ids. To mute a problem before it begins, specify only its code."));
+  propose(here, MuteProblemsCommand{std::move(mutes)}, std::move(done));
+}
+
+}  // namespace
+
+void list_problems(Admitted<Action::kOverview> admitted, ProblemQuery query,
+                   Done<ProblemReport> done) {
+  if (!query.topic.empty()) {
+    const auto name = TopicName::parse(query.topic);
+    ANDYX_TRY_DONE(done, name);
+    query.topic = name->path();
+    // Others must not learn whether the topic exists.
+    if (admitted.session().access().shows_all_quotas(admitted.session())) {
+      const auto topic = admitted.image().topic_named(query.topic);
+      ANDYX_TRY_DONE(done, topic);
+    }
+  }
+  find_visible_problems(admitted.session(), query, std::move(done));
+}
+
+void find_visible_problems(Session& asking, const ProblemQuery& query, Done<ProblemReport> done) {
+  CoreLoop& here = asking.loop();
+  survey_problems(here, query,
+                  [&here, id = asking.id(), topic = query.topic,
+                   respond = std::move(done)](ProblemReport report) mutable {
+                    Session* const session = here.find_session(id);
+                    if (session == nullptr)
+                      return respond(fail(ErrorCode::kConnectionLost, "the session has ended"));
+                    respond(visible_report(*session, topic, std::move(report)));
+                  });
+}
+
+Settings MuteRequest::audited() const {
+  const std::string shown = problem.substr(0, kMaxProblemIdBytes);
+  if (accepts_loss) return {{"accept", shown}};
+  if (duration_ms == 0) return {{"unmute", shown}};
+  return {{"mute", shown}, {"for", short_duration_ms(duration_ms)}};
+}
+
+void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, StatusDone done) {
+  const Status checked = check_mute(request);
+  ANDYX_TRY_DONE(done, checked);
+  CoreLoop& here = admitted.loop();
+  const TimeUs until_us =
+      request.duration_ms == 0
+          ? 0
+          : net::wall_time_us() + static_cast<TimeUs>(request.duration_ms * 1'000);
+  if (!request.accepts_loss && until_us == 0) {
+    std::vector<ProblemMute> undone;
+    for (const ProblemMute& mute : list_mutes(here.image())) {
+      if (mute.problem == request.problem ||
+          mute.problem.substr(0, mute.problem.find(':')) == request.problem)
+        undone.push_back({mute.problem});
+    }
+    if (undone.empty())
+      return done(fail(ErrorCode::kBadArgument, "this problem has not been muted or accepted",
+                       "Run andyx-cli problems, which lists what is muted."));
+    return propose_mutes(here, std::move(undone), std::move(done));
+  }
+  if (!request.accepts_loss && !request.problem.contains(':')) {
+    // The id of some losses is their code, so the entry can also hold an acceptance.
+    const std::uint64_t accepted = find_mute(here.image(), request.problem).accepted_messages;
+    return propose_mutes(here, {{request.problem, until_us, true, accepted}}, std::move(done));
+  }
+  survey_problems(here, {},
+                  [&here, until_us, wanted = std::move(request),
+                   respond = std::move(done)](const ProblemReport& report) mutable {
+                    std::vector<ProblemMute> mutes;
+                    for (const Problem& one : report.problems) {
+                      if (one.code == wanted.problem || one.id() == wanted.problem)
+                        mutes.push_back({one.id(), until_us, one.is_error,
+                                         wanted.accepts_loss ? one.messages : 0, one.topic_id,
+                                         one.fingerprint()});
+                    }
+                    propose_mutes(here, std::move(mutes), std::move(respond));
+                  });
+}
+
+}  // namespace andyx::server

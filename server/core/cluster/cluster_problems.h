@@ -1,0 +1,34 @@
+// Derives problems from the status of the cluster, and reports each cause once. Pure; any thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "server/core/cluster/problem.h"
+
+namespace andyx::server {
+
+// Each note about backups ends with this.
+inline constexpr std::string_view kBackupNoteEnd = " (see andyx-cli backup status)";
+
+// The part of the status that a controller of any version sends.
+struct ClusterCondition {
+  struct Member {
+    NodeId id = 0;
+    std::string address, status, note;
+    bool is_alive = false;
+    std::uint64_t disk_bytes = 0, disk_free_bytes = 0;
+  };
+
+  NodeId controller = 0;
+  std::uint64_t discarded = 0;
+  std::vector<std::string> notes{};
+  std::vector<Member> nodes{};
+};
+
+// `silent` lists the nodes that have not reported their own problems.
+Problems cluster_problems(const ClusterCondition& cluster, const std::vector<NodeId>& silent);
+Problem silent_node_problem(NodeId node);
+
+}  // namespace andyx::server

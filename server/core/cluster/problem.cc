@@ -1,0 +1,137 @@
+#include "server/core/cluster/problem.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <cctype>
+#include <map>
+#include <tuple>
+#include <utility>
+
+#include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/problem_mutes.h"
+
+namespace andyx::server {
+namespace {
+
+void add_sorted(std::vector<std::uint32_t>& to, const std::vector<std::uint32_t>& more) {
+  constexpr std::size_t kMaxListed = 100;
+  for (const std::uint32_t one : more) {
+    const auto at = std::ranges::lower_bound(to, one);
+    if (at == to.end() || *at != one) to.insert(at, one);
+  }
+  to.resize(std::min(to.size(), kMaxListed));
+}
+
+std::pair<bool, bool> problem_rank(const Problem& one) {
+  return {one.muted_until_us != 0, !one.is_error};
+}
+
+// Moves the first problem of each group to the front, then the second of each, and so on.
+void alternate_problems(Problems& all, std::string (*group_of)(const Problem&)) {
+  std::map<std::string, std::size_t> counts;
+  std::multimap<std::size_t, Problem> ranked;
+  for (Problem& one : all) {
+    const std::size_t rank = counts[group_of(one)]++;
+    ranked.emplace(rank, std::move(one));
+  }
+  all.clear();
+  for (auto& [rank, one] : ranked) all.push_back(std::move(one));
+}
+
+}  // namespace
+
+const ProblemKind& problem_kind(std::string_view code) {
+  static constexpr ProblemKind kUnknown{};
+  const auto* const found = std::ranges::find(problems::kAll, code, &ProblemKind::code);
+  return found == problems::kAll.end() ? kUnknown : **found;
+}
+
+Problem::Problem(const ProblemKind& kind, std::string text, std::string_view specific_remedy)
+    : code(kind.code),
+      is_error(kind.is_error),
+      summary(std::move(text)),
+      remedy(specific_remedy.empty() ? kind.remedy : specific_remedy) {}
+
+void Problem::set_topic(const Topic& affected) {
+  topic = affected.name.path();
+  tenant = affected.internal() ? std::string(kOperatorsOnly) : affected.name.tenant;
+  topic_id = affected.internal() ? 0 : affected.id;
+}
+
+std::string Problem::id() const {
+  std::string text = code;
+  if (topic.empty() && subject.empty()) {
+    for (const NodeId node : nodes) text += ':' + std::to_string(node);
+  }
+  if (!topic.empty() && topic != subject) text += ":andyx://" + topic;
+  if (!subscription.empty()) text += ':' + subscription;
+  if (!subject.empty()) text += ':' + subject;
+  return text;
+}
+
+std::uint64_t Problem::fingerprint() const {
+  if (problem_kind(code).is_loss) return messages;
+  if (code != problems::kNodeNote.code) return 0;
+  std::string words = summary;
+  std::erase_if(words, [](char c) { return c >= '0' && c <= '9'; });
+  return XXH3_64bits(words.data(), words.size());
+}
+
+std::string as_sentence(std::string text) {
+  if (text.empty()) return text;
+  text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
+  return text.ends_with('.') ? text : text + '.';
+}
+
+std::string_view short_topic_name(std::string_view path) {
+  constexpr std::string_view kDefault = "default/default/default/";
+  return path.starts_with(kDefault) ? path.substr(kDefault.size()) : path;
+}
+
+void merge_problems(Problems& all) {
+  std::map<std::string, std::size_t> positions;
+  for (Problem& one : std::exchange(all, {})) {
+    const auto [position, is_new] = positions.try_emplace(one.id(), all.size());
+    if (is_new) {
+      all.push_back(std::move(one));
+      continue;
+    }
+    Problem& first = all[position->second];
+    add_sorted(first.nodes, one.nodes);
+    add_sorted(first.partitions, one.partitions);
+    first.is_error = first.is_error || one.is_error;
+    first.messages = std::max(first.messages, one.messages);
+    if (one.since_us != 0 && (first.since_us == 0 || one.since_us < first.since_us))
+      first.since_us = one.since_us;
+  }
+}
+
+void apply_mutes(Problems& all, const Image& image, TimeUs now_us) {
+  for (Problem& one : std::exchange(all, {})) {
+    const ProblemMute own = find_mute(image, one.id());
+    if (own.accepted_messages != 0 && own.accepted_messages == one.messages) continue;
+    one.muted_until_us = 0;
+    for (const ProblemMute& mute : {own, find_mute(image, one.code)}) {
+      if (mute.until_us > now_us && (mute.covers_errors || !one.is_error) &&
+          (mute.fingerprint == 0 || mute.fingerprint == one.fingerprint()))
+        one.muted_until_us = std::max(one.muted_until_us, mute.until_us);
+    }
+    all.push_back(std::move(one));
+  }
+}
+
+std::size_t limit_problems(Problems& all, std::size_t max) {
+  const std::size_t removed = all.size() - std::min(all.size(), max);
+  if (removed > 0) {
+    std::ranges::stable_sort(all, {}, problem_rank);
+    alternate_problems(all, [](const Problem& one) { return one.tenant + ':' + one.code; });
+    std::ranges::stable_partition(all, [](const Problem& one) { return one.muted_until_us == 0; });
+    alternate_problems(all, [](const Problem& one) { return one.tenant; });
+    all.resize(max);
+  }
+  std::ranges::stable_sort(all, {}, problem_rank);
+  return removed;
+}
+
+}  // namespace andyx::server
