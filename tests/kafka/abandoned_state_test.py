@@ -9,6 +9,7 @@ from kafka.protocol.producer import InitProducerIdRequest
 from support.aging import NOISY, add_noisy_listener, metrics
 from support.groups import commit, commit_request, coordinator_of, describe, partition_errors
 from support.nodes import Node
+from support.problems import await_cleared
 from support.raw import Connection, record_batch
 from support.records import produce_request
 from support.servers import Servers
@@ -40,6 +41,8 @@ def test_a_tenant_at_its_limit_is_reported_and_stops_no_other(servers: Servers, 
     [problem] = [p for p in node.http("GET", "/api/v3/activities/problems")["problems"] if p["code"] == "limit_nearly_reached"]
     assert "noisy" in problem["summary"]
     assert "memory-limit" in problem["remedy"]
+    node.cli("topic", "delete", f"{NOISY}/clicks", "--yes")
+    await_cleared(node, "limit_nearly_reached")
 
 
 def test_abandoned_groups_do_not_hide_the_lag_of_others(start_node: Callable[..., Node]) -> None:

@@ -7,6 +7,7 @@ from confluent_kafka import KafkaError
 
 from support.nodes import Cluster, Node
 from support.operating import BROKER, configure, reassign, reassignments
+from support.problems import await_cleared, await_problem
 from support.raw import record_batch
 from support.records import fetch, on_main, produce, topic_metadata, values_of
 from support.waiting import wait_for
@@ -98,6 +99,9 @@ def test_an_unclean_election_reports_its_loss(cluster: Cluster, topic: str) -> N
     assert "an unclean election" in cluster[3].log()
     cluster[2].start()
     assert wait_for(lambda: cluster[1].cli_json("cluster", "status").get("discarded"), "the report") == 1
+    await_problem(cluster[1], "messages_discarded")
+    cluster[1].cli("problems", "accept", "messages_discarded")
+    await_cleared(cluster[3], "messages_discarded")
 
 
 @pytest.mark.failover

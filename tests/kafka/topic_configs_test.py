@@ -10,6 +10,7 @@ from confluent_kafka import KafkaError
 from support.nodes import Node
 from support.operating import BROKER, configs, configure
 from support.packages import released_program
+from support.problems import await_cleared, await_problem
 from support.raw import CODECS, batches_of, record_batch, records_of
 from support.records import fetch, produce, values_of
 from support.servers import Servers
@@ -110,3 +111,6 @@ def test_an_ignored_value_takes_effect_only_when_it_is_changed(servers: Servers,
     assert configure(node, topic, {AFTER: 2_000, "remote.storage.enable": None}) == 0
     assert produce_at(node, topic, 1) == KafkaError.INVALID_TIMESTAMP
     assert configure(node, topic, {"remote.storage.enable": "true"}) == KafkaError.INVALID_CONFIG
+    await_problem(node, "ignored_configuration")
+    assert configure(node, topic, dict.fromkeys(stored)) == 0
+    await_cleared(node, "ignored_configuration")

@@ -9,6 +9,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from group_lag_test import commit, fill, listed
 from support.aging import Clock
 from support.nodes import Node
+from support.problems import await_cleared
 from support.waiting import PATIENCE_S, wait_for
 from transactions_test import transactional, write
 
@@ -114,3 +115,4 @@ def test_an_old_transaction_is_a_problem_and_markers_are_no_lag(start_node: Call
     assert node.http("GET", path)["topics"][0]["partitions"] == [0]
     node.http("POST", f"{path}/abort")
     wait_for(lambda: node.cli("read", "t").split() == ["read", "later"])
+    await_cleared(node, "open_transaction")

@@ -9,6 +9,7 @@ import pytest
 
 from group_lag_test import fill
 from support.nodes import Cluster, Node
+from support.problems import await_cleared, await_problem
 from support.waiting import wait_for
 
 pytestmark = pytest.mark.failover
@@ -67,6 +68,7 @@ def test_an_unavailable_coordinator_hides_only_its_own_groups(start_cluster: Cal
     main = cluster.main_of("orders")
     node.cli("retention", "set", "orders", "--soft", "1", "--yes")
     available = check_lists(node)
+    await_problem(node, "groups_missing")
 
     lagging = node.http("GET", f"{ACTIVITIES}/lagging")
     assert lagging["silent_nodes"] == [victim.id for victim in victims]
@@ -86,3 +88,4 @@ def test_an_unavailable_coordinator_hides_only_its_own_groups(start_cluster: Cal
     cluster.start()
     assert wait_for(lambda: node.partitions("orders")[0]["start_offset"], "soft retention") == 4
     assert {each["group"] for each in node.cli_json("group", "list")["groups"]} == GROUPS
+    await_cleared(node, "groups_missing")

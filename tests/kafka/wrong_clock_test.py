@@ -11,6 +11,7 @@ from kafka.protocol.admin import DescribeProducersRequest
 from support.aging import DAY_S, HOUR_S, Clock, metrics
 from support.groups import commit, committed, coordinator_of
 from support.nodes import Cluster, Node
+from support.problems import await_cleared, await_problem
 from support.raw import record_batch
 from support.records import new_producer, produce
 from support.servers import Servers
@@ -88,11 +89,12 @@ def test_the_majority_outvotes_a_wrong_clock(new_cluster: Callable[..., Cluster]
         assert start_of(main, topic) == 0
     wait_for(lambda: "problem=wrong_clock" in main.log(), "the log line")
     other = cluster[main.id % 3 + 1]
-    assert "wrong_clock" in [each["code"] for each in other.http("GET", "/api/v3/activities/problems")["problems"]]
+    await_problem(other, "wrong_clock", nodes=[main.id])
     for clock in clocks.values():
         clock.set_ahead(30 * DAY_S)
     wait_for(lambda: start_of(main, topic) == 3, "retention by the new time")
     wait_for(lambda: metrics(main, "andyx_clock_error_seconds") == [0], "the end of the warning")
+    await_cleared(other, "wrong_clock")
 
 
 def test_offsets_get_a_grace_period_after_a_long_stop(shifted: Shifted, topic: str, group: str) -> None:

@@ -9,6 +9,7 @@ import pytest
 from disks_test import note, replicas, replicas_after_writing, restart, stored, write
 from support.faulty_disk import FaultyDisk
 from support.nodes import Cluster, Node
+from support.problems import await_cleared, await_problem
 from support.waiting import wait_for
 
 
@@ -114,7 +115,9 @@ def test_a_disk_that_was_added_by_a_command_survives_a_restart(start_node: Calla
     restart(node, "--accept-data-loss")
     wait_for(lambda: "4 without a main" in note(node))
     assert f"cluster disk add 1 {added}" in note(node)
+    await_problem(node, "partitions_unavailable")
     restart(node, "--disks", added)
+    await_cleared(node, "partitions_unavailable")
     assert stored(node) == written
     assert "--disks" not in note(node)
 

@@ -17,6 +17,7 @@ from support.aging import metrics
 from support.backups import SHORT_RETENTION, SMALL_CHUNKS, TIERED, Store, back_up, evict, fill, read, restore
 from support.nodes import Cluster, Node
 from support.packages import released_program
+from support.problems import await_cleared
 from support.served_store import ServedStore, s3_error
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
@@ -289,6 +290,7 @@ def test_a_lost_tiered_chunk_is_reported_everywhere(start_node: Callable[..., No
     assert node.log().count("an object of the newest backup is damaged") == 1
     chunk.write_bytes(content)
     wait_for(lambda: not problem(node), "the end of the problem")
+    await_cleared(node, "object_damaged", "reader_stuck")
     assert read(node, "t") == values
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from support.aging import metrics
 from support.nodes import Node, run_program
+from support.problems import await_cleared, await_problem
 from support.raw import record_batch
 from support.records import PRODUCE_VERSION, fetch, produce_request, produced, values_of
 from support.waiting import wait_for
@@ -107,3 +108,7 @@ def test_a_stalled_sorter_is_a_warning_until_it_resumes(small_node: Node) -> Non
     assert problems() == []
     assert metrics(node, "andyx_disk_sorting_stalled") == [0]
     assert node.log().count(cause) == 1
+
+    await_problem(node, "low_disk")
+    assert run_program("mount", "-o", "remount,size=8g", node.data).returncode == 0
+    await_cleared(node, "low_disk")

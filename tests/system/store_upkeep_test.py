@@ -11,6 +11,7 @@ from compaction_settings_test import cli_error
 from support.aging import DAY_S, Clock, metrics
 from support.backups import SHORT_RETENTION, SMALL_CHUNKS, Store, back_up, fill, read, restore, wipe
 from support.nodes import Cluster, Node
+from support.problems import await_cleared, await_problem
 from support.served_store import ServedStore, s3_error
 from support.servers import Servers
 from support.waiting import wait_for
@@ -91,11 +92,12 @@ def test_a_sweep_skips_and_reports_a_protected_object(start_node: Callable[..., 
         assert held.name in node.cli_json("backup", "status")["problem"]["message"]
         assert held.name in node.log()
         assert "deleted data is not leaving" in node.cli("cluster", "status")
-        assert "sweep_stalled" in [each["code"] for each in node.http("GET", "/api/v3/activities/problems")["problems"]]
+        await_problem(node, "sweep_stalled")
         assert metrics(node, "andyx_backup_problem", "sweep_stalled") == [1]
         assert metrics(node, "andyx_backup_failing") == [0]
         s3.rule = lambda _method, _key: None
         wait_for(lambda: node.cli_json("backup", "status")["problem"] is None, "the end of the problem")
+        await_cleared(node, "sweep_stalled")
     assert not held.exists()
 
 

@@ -22,5 +22,8 @@ class FaultyDisk:
     def fail(self) -> None:
         self.hang("e")
 
+    def fail_reads(self) -> None:
+        self.hang("u")
+
     def repair(self) -> None:
         self._control.unlink()

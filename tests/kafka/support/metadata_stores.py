@@ -16,11 +16,18 @@ def metadata_store(kind: str, directory: Path) -> Iterator[str]:
     if kind == "raft":
         yield kind
         return
+    with redis_store(directory) as (_, url):
+        yield url
+
+
+@contextlib.contextmanager
+def redis_store(directory: Path) -> Iterator[tuple[Engine, str]]:
+    """Yields the process of Redis, and the value for --metadata-store."""
     host, port = free_address().split(":")
     command = [packages.program("redis-server"), "--bind", host, "--port", port]
     with Engine("redis", directory, [*command, "--appendonly", "yes", "--appendfsync", "always"]) as redis:
         wait_for(lambda: "Ready to accept connections" in redis.log(), "Redis to start")
-        yield f"redis://{host}:{port}"
+        yield redis, f"redis://{host}:{port}"
 
 
 def start_with_store(cluster: Cluster, store: str) -> None:
