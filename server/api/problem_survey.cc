@@ -59,7 +59,7 @@ void add_lag_problem(const LaggingSubscription& one, const TopicSurvey& survey, 
     add(problems::kNoConsumer, "has no consumer");
   } else if (reason.code == "paused") {
     add(problems::kSubscriptionBlocked, "is paused",
-        "Resume it when its consumers can work again.");
+        "Resume it when its consumers can work again: andyx-cli subscription resume.");
   } else if (reason.code == "rate_reduced" || (!reason.healthy && one.in_flight == 0)) {
     add(problems::kSubscriptionBlocked, fmt::format("is blocked: {}", reason.description));
   } else if (survey.of(one.topic->id).per_second.messages_in >

@@ -127,8 +127,9 @@ void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, 
         undone.push_back({mute.problem});
     }
     if (undone.empty())
-      return done(fail(ErrorCode::kBadArgument, "this problem has not been muted or accepted",
-                       "Run andyx-cli problems, which lists what is muted."));
+      return done(fail(
+          ErrorCode::kBadArgument, "this problem has not been muted or accepted",
+          "Run andyx-cli problems, which lists what is muted. If its code is muted, unmute the code."));
     return propose_mutes(here, std::move(undone), std::move(done));
   }
   if (!request.accepts_loss && !request.problem.contains(':')) {

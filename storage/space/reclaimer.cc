@@ -184,7 +184,8 @@ Eraser::Reclaimed Reclaimer::pass() {
   if (!moved) run_again_in(kCutRetryPause);
   if (!parts_.health.disk_full()) (void)note(no_more(moved));
   if (parts_.table.index().damaged())
-    return {.result = fail(ErrorCode::kCorrupt, "the index is corrupt in both of its copies")};
+    return {.result =
+                note(fail(ErrorCode::kCorrupt, "the index is corrupt in both of its copies"))};
 
   const Status swept = note(upkeep_.sweep());
   auto deleted = generations_.delete_dead();

@@ -10,9 +10,9 @@
 namespace andyx::cli {
 namespace {
 
-std::string problem_list_text(const client::ProblemListing& listing) {
-  std::string text =
-      (listing.problems.empty() ? "no problems found\n" : "") + problems_text(listing);
+std::string problem_list_text(const client::ProblemListing& listing, bool errors_only) {
+  const char* const nothing = errors_only ? "no errors found\n" : "no problems found\n";
+  std::string text = (listing.problems.empty() ? nothing : "") + problems_text(listing);
   for (const auto& [problem, until_us] : listing.mutes)
     text += note_line(escape_field(problem) + " is muted until " + tools::format_time_s(until_us));
   return text;
@@ -31,7 +31,8 @@ Outcome run_problem_list(Session& session, const ProblemArguments& arguments) {
   ANDYX_TRY(listing);
   if (arguments.errors_only)
     std::erase_if(listing->problems, [](const client::ProblemInfo& one) { return !one.is_error; });
-  Outcome printed = show(session, listing, &problems_json, &problem_list_text);
+  Outcome printed = print(session.json() ? json_line(problems_json(*listing))
+                                         : problem_list_text(*listing, arguments.errors_only));
   const bool needs_attention =
       std::ranges::count(listing->problems, 0, &client::ProblemInfo::muted_until_us) > 0;
   if (printed && arguments.check && needs_attention) return tools::kRefused;

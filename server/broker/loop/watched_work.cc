@@ -69,7 +69,7 @@ Problems PendingWork::find_stalled(CoreLoop& loop) {
                         stalled_ms, error ? error->message : ""));
     if (error && !error->specific_remedy.empty())
       found.remedy.insert(0, as_sentence(error->specific_remedy) + ' ');
-    if (error && error->code == ErrorCode::kReadOnly)
+    if (error && error->code == ErrorCode::kTopicReadOnly)
       found.is_error = false;  // a user has chosen this
     found.set_topic(*topic);
     found.subscription = subject.subscription;

@@ -154,8 +154,9 @@ void CursorLog::load() {
         watched_load_.end(std::unexpected(error));
         constexpr std::uint64_t kRetryLoadMs = 1'000;
         loading_ = true;
-        return loop_.run_later(kRetryLoadMs, [this, kept = std::move(keep)] {
+        return loop_.run_later(kRetryLoadMs, [this, kept = std::move(keep), life] {
           loading_ = false;
+          if (life != life_ || !partition_.is_main()) watched_load_.end();
           partition_.settled();
         });
       }

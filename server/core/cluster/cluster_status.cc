@@ -456,8 +456,8 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
         "until there is a controller, a partition cannot be read if its main is offline, and confirms nothing if an in-sync replica is offline");
   }
   if (away > 0) notes.push_back(counted(away, "node", "is", "are") + " offline");
-  if (counts.without_main > 0) {
-    notes.push_back(counted(counts.without_main, "partition", "has", "have") +
+  if (summary.without_main > 0) {
+    notes.push_back(counted(summary.without_main, "partition", "has", "have") +
                     " no main and cannot be written or read");
   }
   if (counts.below_min_in_sync > 0) {

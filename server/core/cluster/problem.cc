@@ -15,12 +15,12 @@ namespace andyx::server {
 namespace {
 
 void add_sorted(std::vector<std::uint32_t>& to, const std::vector<std::uint32_t>& more) {
-  constexpr std::size_t kMaxListed = 100;
+  constexpr std::size_t kMaxListedPerProblem = 100;
   for (const std::uint32_t one : more) {
     const auto at = std::ranges::lower_bound(to, one);
     if (at == to.end() || *at != one) to.insert(at, one);
   }
-  to.resize(std::min(to.size(), kMaxListed));
+  to.resize(std::min(to.size(), kMaxListedPerProblem));
 }
 
 std::pair<bool, bool> problem_rank(const Problem& one) {
