@@ -302,6 +302,7 @@ void Recovery::find_lost_ends() {
   std::uint64_t bytes = round_.generation_bytes;
   for (const auto& [generation, found] : unsealed_) bytes -= std::min(bytes, found.bytes);
   if (!may_lack_appends_) bytes = 0;  // Lost copies are missing from the end of no log.
+  bytes += older_wal_bytes_;
   if (rounds_missing) bytes += mark.round.total_bytes - round_.total_bytes;
   if (!mark.fsync) {  // a tail may be lost with the machine: that is what was asked for
     report_.ends_proved = false;

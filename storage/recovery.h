@@ -24,10 +24,13 @@ class Recovery {
            RecoveryReport& report)
       : database_(database), table_(table), mark_(std::move(mark)), report_(report) {}
 
-  // Whole records of the WAL were lost, the first of them in this round.
-  void records_gone(std::uint64_t first_round, bool may_lack_appends) {
+  // Whole records of the WAL were lost, the first of them in this round. `older_wal_bytes` is the
+  // synced size of the older WAL files that were given up, which no later row accounts for.
+  void records_gone(std::uint64_t first_round, bool may_lack_appends,
+                    std::uint64_t older_wal_bytes) {
     first_gone_round_ = first_round;
     may_lack_appends_ = may_lack_appends;
+    older_wal_bytes_ = older_wal_bytes;
   }
 
   // The database was salvaged: any row may be gone. All batches are read, and what the rows of
@@ -80,6 +83,7 @@ class Recovery {
   const std::optional<MarkFound> mark_;
   RecoveryReport& report_;
   std::optional<std::uint64_t> first_gone_round_;
+  std::uint64_t older_wal_bytes_ = 0;
   bool may_lack_appends_ = true;
   bool salvaged_ = false;
   bool accepts_loss_ = false;

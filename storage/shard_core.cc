@@ -99,18 +99,17 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
   const std::string mark_path = directory_->watermark_path();
   std::optional<MarkFound> mark;
   WalRepair repair;
-  bool lacks_older_wal = false;
+  std::uint64_t older_wal_bytes = 0;
   if (directory_->formatted()) {
     auto found = Watermark::load(*fs, mark_path);
     if (found) {
       report.warnings = std::move(found->damaged);
       mark = std::move(*found);
       for (const SyncedWal& wal : mark->wals) {
-        const Status complete = check_wal_is_complete(*fs, *directory_, wal);
-        if (complete) continue;
-        if (!options_.accept_data_loss || complete.error().code != ErrorCode::kDataLoss)
-          ANDYX_TRY(complete);
-        lacks_older_wal = wal.file != mark->mark.wal.file;
+        const auto has_gap = check_wal_for_gap(*fs, *directory_, wal, options_.accept_data_loss);
+        ANDYX_TRY(has_gap);
+        if (!*has_gap) continue;
+        if (wal.file != mark->mark.wal.file) older_wal_bytes += wal.bytes;
         report.was_salvaged = true;
       }
     } else {
@@ -119,11 +118,10 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
           "; the stored data is intact, but it is unknown whether it includes the "
           "most recent writes");
     }
-    auto repaired =
-        repair_wal_files(*fs, *directory_, mark ? std::optional(mark->mark) : std::nullopt);
+    auto repaired = repair_wal_files(*fs, *directory_, mark);
     if (!repaired) return std::unexpected(repaired.error());
     repair = std::move(*repaired);
-    if (lacks_older_wal) {  // The later records hide the gap from recovery.
+    if (older_wal_bytes > 0) {  // The later records hide the gap from recovery.
       repair.first_gone_round = 1;
       report.ends_proved = false;
     }
@@ -140,7 +138,7 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
     Recovery recovery(*database_, table_, mark, report);
     has_lost_records_ = repair.first_gone_round.has_value();
     if (repair.first_gone_round)
-      recovery.records_gone(*repair.first_gone_round, repair.may_lack_appends);
+      recovery.records_gone(*repair.first_gone_round, repair.may_lack_appends, older_wal_bytes);
     if (salvaged) recovery.salvaged();
     auto recovered = recovery.run(options_.accept_data_loss);
     corrupt_copies_ = recovery.take_corrupt_copies();
@@ -174,6 +172,7 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
   if (marked) marked = watermark_->sync();
   if (marked && !directory_->formatted()) marked = directory_->mark_formatted();
   if (!marked) return std::unexpected(marked.error());
+  if (mark) forget_wal_gaps(*fs, *directory_, mark->wals);
   return round;
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 #include <limits>
+#include <map>
 
 #include "protocol/base/count_text.h"
 #include "protocol/base/try.h"
@@ -14,6 +15,7 @@
 #include "storage/files/record_file.h"
 #include "storage/files/twin_place.h"
 #include "storage/files/wal_layout.h"
+#include "storage/files/whole_file.h"
 #include "storage/rocksdb_error.h"
 #include "storage/segments.h"
 #include "storage/wal_record.h"
@@ -333,8 +335,24 @@ Result<std::vector<std::string>> list_wal_files(rocksdb::FileSystem& fs,
   return names;
 }
 
+// What the two copies of a MANIFEST have together, because each can repair the other.
+struct ManifestRecords {
+  std::map<std::uint64_t, std::uint64_t> ends;  // by the start of the record
+  bool has_valid_end = false;
+
+  bool is_intact() const {
+    std::uint64_t next = 0;
+    for (const auto& [begin, end] : ends) {
+      if (begin > next) return false;
+      next = wal::record_begin(end);
+    }
+    return has_valid_end;
+  }
+};
+
 // Returns the number below which RocksDB has flushed all WAL files. Its API reveals that only after
 // it has opened, so this decodes the numeric fields that begin a record of the MANIFEST.
+// Returns kAll if no MANIFEST is intact, which opening the database then reports.
 Result<std::uint64_t> first_unflushed_wal(rocksdb::FileSystem& fs, const std::string& database) {
   // These tags are from db/version_edit.h.
   constexpr std::uint64_t kLogNumber = 2, kNextFileNumber = 3, kLastSequence = 4,
@@ -352,18 +370,35 @@ Result<std::uint64_t> first_unflushed_wal(rocksdb::FileSystem& fs, const std::st
              tag == kPrevLogNumber || tag == kMaxColumnFamily);
     if (tag == kMinLogNumberToKeep) first = std::max(first, value);
   };
+  std::map<std::string, ManifestRecords> manifests;
+  Status read;
   for (const std::string& folder : {database, files::copy_path(database)}) {
     std::vector<std::string> names;
     const auto listed = fs.GetChildren(folder, {}, &names, nullptr);
     if (!listed.ok() && !listed.IsNotFound()) return rocksdb_error(listed, "list " + folder);
     for (std::string& name : names) {
+      if (!name.starts_with("MANIFEST-")) continue;
+      ManifestRecords& manifest = manifests[name];
+      const auto add = [&](const files::Record& record) {
+        manifest.ends[record.begin] = record.end;
+        visit(record);
+      };
       // One readable copy is enough, and GuardedFiles fails the start if a file is unavailable.
-      if (name.starts_with("MANIFEST-"))
-        (void)files::walk_records(fs, name.insert(0, folder + "/"),
-                                  {.fragment = {}, .record = visit});
+      const auto walked =
+          files::walk_records(fs, name.insert(0, folder + "/"), {.fragment = {}, .record = add});
+      if (!walked) read = std::unexpected(walked.error());
+      if (walked && walked->records > 0 && files::ends_like_power_failure(*walked))
+        manifest.has_valid_end = true;
     }
   }
-  return first;
+  if (std::ranges::any_of(manifests, [](const auto& each) { return each.second.is_intact(); }))
+    return first;
+  ANDYX_TRY(read);
+  return kAll;
+}
+
+std::string gap_note_path(const DataDirectory& directory, const SyncedWal& wal) {
+  return directory.path() + "/wal-gap-" + std::to_string(wal.file);
 }
 
 }  // namespace
@@ -373,21 +408,41 @@ MendedWal mend_wal(std::string_view file, bool last, std::uint64_t acknowledged_
   return Mender(file, last, acknowledged_round, before).run();
 }
 
-Status check_wal_is_complete(rocksdb::FileSystem& fs, const DataDirectory& directory,
-                             const SyncedWal& wal) {
-  if (wal.bytes == 0) return {};
-  const std::string name = name_of(wal.file), path = directory.database_path() + "/" + name;
+Result<bool> check_wal_for_gap(rocksdb::FileSystem& fs, DataDirectory& directory,
+                               const SyncedWal& wal, bool accepts_loss) {
+  if (wal.bytes == 0) return false;
+  const std::string path = directory.database_path() + "/" + name_of(wal.file);
+  const std::string note = gap_note_path(directory, wal);
+  const auto noted = fs.FileExists(note, {}, nullptr);
+  if (!noted.ok() && !noted.IsNotFound()) return rocksdb_error(noted, "check for " + note);
   std::uint64_t bytes = 0;
   const auto sized = fs.GetFileSize(path, {}, &bytes, nullptr);
-  if (bytes >= wal.bytes) return {};
   if (!sized.ok() && !sized.IsNotFound() && !sized.IsPathNotFound())
     return rocksdb_error(sized, "determine the size of " + path);
+  const bool is_complete = bytes >= wal.bytes;
+  if (is_complete && !noted.ok()) return false;
   // After a flush, the file becomes a segment, which can be freed.
-  if (fs.FileExists(directory.segments_path() + "/" + name, {}, nullptr).ok()) return {};
   const auto unflushed = first_unflushed_wal(fs, directory.database_path());
-  ANDYX_TRY(unflushed);
-  if (wal.file < *unflushed) return {};
-  return lacks_wal(path, sized.ok());
+  if (!accepts_loss) ANDYX_TRY(unflushed);
+  if (wal.file < unflushed.value_or(0)) return noted.ok();
+  if (is_complete) {  // It was put back in time.
+    if (const auto deleted = fs.DeleteFile(note, {}, nullptr); !deleted.ok())
+      return rocksdb_error(deleted, "delete " + note);
+    ANDYX_TRY(directory.sync());
+  } else if (!noted.ok()) {
+    if (!accepts_loss) return lacks_wal(path, sized.ok());
+    ANDYX_TRY(files::put_file(fs, note, ""));
+  }
+  return !is_complete;
+}
+
+void forget_wal_gaps(rocksdb::FileSystem& fs, const DataDirectory& directory,
+                     const SyncedWals& wals) {
+  for (const SyncedWal& wal : wals) {
+    const std::string note = gap_note_path(directory, wal);
+    if (wal.bytes > 0 && fs.FileExists(note, {}, nullptr).ok())
+      fs.DeleteFile(note, {}, nullptr).PermitUncheckedError();
+  }
 }
 
 std::unexpected<Error> lacks_wal(const std::string& path, bool exists) {
@@ -399,14 +454,14 @@ std::unexpected<Error> lacks_wal(const std::string& path, bool exists) {
 }
 
 Result<WalRepair> repair_wal_files(rocksdb::FileSystem& fs, DataDirectory& directory,
-                                   const std::optional<Mark>& mark) {
+                                   const std::optional<MarkFound>& mark) {
   WalRepair repair;
-  if (mark && !mark->fsync) return repair;  // any part of its end may be missing
+  if (mark && !mark->mark.fsync) return repair;  // any part of its end may be missing
   const std::string folder = directory.database_path();
   const auto names = list_wal_files(fs, folder);
   ANDYX_TRY(names);
   WalEnd before;
-  const std::uint64_t acknowledged = mark ? mark->round.number : kAll;
+  const std::uint64_t acknowledged = mark ? mark->mark.round.number : kAll;
   for (const std::string& name : *names) {
     const std::string path = folder + "/" + name;
     const auto read = files::read_past_bad_blocks(fs, path);
@@ -420,6 +475,11 @@ Result<WalRepair> repair_wal_files(rocksdb::FileSystem& fs, DataDirectory& direc
     if (mended.patches.empty() && mended.end == file.size()) continue;
     if (Status saved = save_aside(directory, name, file, mended); !saved)
       return std::unexpected(saved.error());
+    for (const SyncedWal& wal : mark ? mark->wals : SyncedWals{}) {
+      // The next start must not wait for the bytes that this repair removes.
+      if (mended.end < wal.bytes && name_of(wal.file) == name)
+        ANDYX_TRY(files::put_file(fs, gap_note_path(directory, wal), ""));
+    }
     if (Status applied = apply(fs, path, mended, file.size()); !applied)
       return std::unexpected(applied.error());
     if (mended.patches.empty() && mended.gone.empty()) continue;

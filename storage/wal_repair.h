@@ -26,16 +26,21 @@ struct WalRepair {
   bool may_lack_appends = false;  // Otherwise, the lost records had only copies and rows.
 };
 
-// Fails with kDataLoss if the WAL has not been flushed, and is missing or shorter than was synced.
-// Once RocksDB has opened without it, putting the file back no longer helps.
-Status check_wal_is_complete(rocksdb::FileSystem& fs, const DataDirectory& directory,
-                             const SyncedWal& wal);
+// Returns whether this start or an interrupted one has given up synced bytes of the WAL. Without
+// `accepts_loss`, fails with kDataLoss instead of giving up a WAL that has not been flushed, and is
+// missing or shorter than was synced. Once RocksDB has opened without it, putting the file back no
+// longer helps, and only a note in the directory tells it apart from a flushed one.
+Result<bool> check_wal_for_gap(rocksdb::FileSystem& fs, DataDirectory& directory,
+                               const SyncedWal& wal, bool accepts_loss);
+// Deletes those notes. One that stays has no effect once the watermark no longer names its WAL.
+void forget_wal_gaps(rocksdb::FileSystem& fs, const DataDirectory& directory,
+                     const SyncedWals& wals);
 // Returns that error for the file at `path`.
 std::unexpected<Error> lacks_wal(const std::string& path, bool exists);
 
 // `mark`: nothing where it is damaged: then all counts as acknowledged.
 Result<WalRepair> repair_wal_files(rocksdb::FileSystem& fs, DataDirectory& directory,
-                                   const std::optional<Mark>& mark);
+                                   const std::optional<MarkFound>& mark);
 
 // ---- Its pure part, for tests: the contents of one file.
 

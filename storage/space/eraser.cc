@@ -10,6 +10,7 @@
 
 #include "protocol/base/try.h"
 #include "storage/background_budget.h"
+#include "storage/files/bad_blocks.h"
 #include "storage/lost_originals.h"
 #include "storage/space/copier.h"
 #include "storage/space/live_data.h"
@@ -207,7 +208,21 @@ Status Eraser::erase(Generation generation, const Sealed& sealed, std::uint64_t 
   if (is_old_format || std::ranges::any_of(files, is_shared)) return copy(generation);
   for (const auto& [file, bytes] : files) {
     const auto live = std::ranges::equal_range(*places, file, {}, &Place::file);
-    ANDYX_TRY(erase_gaps(segments, file, gaps_to_erase(live, bytes), rest_, status_.written_bytes));
+    const auto gaps = gaps_to_erase(live, bytes);
+    Status erased = erase_gaps(segments, file, gaps, rest_, status_.written_bytes);
+    // A bad block that an original shares with dead batches can only be freed as a whole. The
+    // second attempt keeps a transient error from costing the originals.
+    const auto is_blocked = [&] {
+      return !erased && !originals->empty() && files::is_media_error(erased.error().message);
+    };
+    if (is_blocked()) erased = erase_gaps(segments, file, gaps, rest_, status_.written_bytes);
+    if (is_blocked()) {
+      ANDYX_TRY(sweep_originals(parts_, generation));
+      done_through_ = generation - 1;  // The pass visits it again.
+      ++status_.total_generations;
+      return {};
+    }
+    ANDYX_TRY(erased);
   }
   // The counter does not change when originals are removed, so each pass must come back.
   if (!originals->empty()) return {};
@@ -225,11 +240,10 @@ Status Eraser::copy(Generation generation) {
   const std::uint64_t before = parts_.writer.counters().copied_bytes;
   ANDYX_TRY(Copier(parts_).empty({&generation, 1}, rest_));
   status_.written_bytes += parts_.writer.counters().copied_bytes - before;
-  ANDYX_TRY(sweep_originals(parts_, generation));  // They would keep the deleted batches on disk.
   const auto left = parts_.database.runs_of(generation);
   ANDYX_TRY(left);
   if (std::ranges::none_of(*left, [this](const RunRow& row) { return is_live(parts_.table, row); }))
-    return {};
+    return sweep_originals(parts_, generation);  // They would keep the deleted batches on disk.
   return fail(ErrorCode::kOverloaded, "generation " + std::to_string(generation) +
                                           " awaits a repair, or changed while it was being copied");
 }

@@ -33,9 +33,12 @@ Result<std::vector<Place>> live_places(const ShardParts& parts, Generation gener
   const auto originals = originals_in(parts.database, generation);
   ANDYX_TRY(originals);
   for (const auto& [log, run] : *originals) {
-    ANDYX_TRY(parts.database.visit_places(log, run, [&](Offset, const std::optional<Place>& place) {
-      if (place && parts.database.segments().has(place->file, 0)) places.push_back(*place);
-    }));
+    const Status listed =
+        parts.database.visit_places(log, run, [&](Offset, const std::optional<Place>& place) {
+          if (place && parts.database.segments().has(place->file, 0)) places.push_back(*place);
+        });
+    // An original cannot return without its row.
+    if (!listed && listed.error().code != ErrorCode::kCorrupt) ANDYX_TRY(listed);
   }
   std::ranges::sort(
       places, {}, [](const Place& place) { return std::tie(place.file, place.record, place.at); });

@@ -241,6 +241,24 @@ TEST_CASE_FIXTURE(GivenUp, "the originals of a lost batch are deleted with its o
   CHECK(andyx::test::wait_until([&] { return !std::filesystem::exists(segment); }));
 }
 
+TEST_CASE_FIXTURE(GivenUp, "originals whose rows are corrupt do not block erasure") {
+  flip();
+  open();
+  give_up();
+  shard.reset();
+  flip();
+  for (const char* folder : {"/db", "/copy/db"}) {
+    const auto size = [](const std::string& file) { return std::filesystem::file_size(file); };
+    const std::string rows =
+        std::ranges::max(files_in(options.directory + folder, ".sst"), {}, size);
+    for (std::size_t at = size(rows) / 5; at < size(rows) / 2; at += 500) flip_bit(rows, at, 3);
+  }
+  open();
+  REQUIRE_FALSE(shard->read_lost(7, 40, 1));
+  CHECK(erase_now(*shard).error == "");
+  CHECK_FALSE(is_on_disk(7, 40));
+}
+
 // Takes away a file that has the first batches of all logs.
 void check_start_waits_for(Interleaved& logs, const std::string& file) {
   const std::string aside = logs.directory.file("aside");
@@ -248,6 +266,11 @@ void check_start_waits_for(Interleaved& logs, const std::string& file) {
   bool is_put_back = true;
   SUBCASE("it is missing") { std::filesystem::remove(file); }
   SUBCASE("it is incomplete") { std::filesystem::resize_file(file, 30'000); }
+  SUBCASE("it is in the wrong folder") {
+    const std::filesystem::path path = file;
+    const char* wrong = path.parent_path().filename() == "db" ? "segments" : ".";
+    std::filesystem::rename(path, path.parent_path().parent_path() / wrong / path.filename());
+  }
   SUBCASE("it is given up") { is_put_back = !std::filesystem::remove(file); }
   for (int start = 0; start < 2; ++start) {
     const auto opened = open_rocksdb_shard(logs.options);
@@ -279,23 +302,81 @@ TEST_CASE_FIXTURE(Unavailable, "a start waits for the segment of an unsealed gen
   check_start_waits_for(*this, files_in(options.directory + "/segments", ".log").back());
 }
 
-TEST_CASE_FIXTURE(Interleaved, "a start waits for the older of two live WALs") {
-  const auto faults = use_faults();
-  options.generation_bytes = 200'000;
-  options.sorts_generations = false;
+struct TwoWals : Interleaved {
+  static constexpr LogId kFirstExtraLog = 100;
+
+  // Returns the older WAL. Each extra log has offset 0 in a segment, and offset 1 in that WAL.
+  std::string kill_during_flush(LogId extra_logs = 0) {
+    const auto faults = use_faults();
+    options.generation_bytes = 200'000;
+    options.sorts_generations = false;
+    for (Offset base = 0; base < (extra_logs > 0 ? 2U : 1U); ++base) {
+      open();
+      for (LogId log = kFirstExtraLog; log < kFirstExtraLog + extra_logs; ++log)
+        REQUIRE(append(*shard, log, base, {.payload_bytes = 40}) == ErrorCode::kOk);
+    }
+    faults->hang_syncs(FileKind::kTable);
+    const std::uint32_t first = shard->status().generation;
+    while (shard->status().generation == first) append_rounds(1);
+    REQUIRE(append(*shard, kMarkerLog, 0, {}) == ErrorCode::kOk);
+    faults->wait_until_hanging();
+    copy_as_killed(options.directory, options.directory + "-killed");
+    faults->release();
+    options.directory += "-killed";
+    disk = nullptr;
+    auto wals = files_in(options.directory + "/db", ".log");
+    // A clean stop leaves an empty one.
+    if (std::filesystem::is_empty(wals.front())) wals.erase(wals.begin());
+    REQUIRE(wals.size() == 2);
+    return wals.front();
+  }
+
+  // Fails a start before RocksDB's recovery has flushed, or after it, when the batches are read.
+  void interrupt_start(bool is_flushed) {
+    const auto hook = std::make_shared<ReadHook>();
+    const auto tables = files_in(options.directory + "/db", ".sst");
+    hook->fails = [&](const std::string& path) {
+      if (!is_flushed) return path.ends_with(".sst");
+      return path.ends_with(".log") && files_in(options.directory + "/db", ".sst") != tables;
+    };
+    REQUIRE_FALSE(open_rocksdb_shard(options, hook));
+    options.accept_data_loss = false;
+  }
+};
+
+TEST_CASE_FIXTURE(TwoWals, "a start waits for the older of two live WALs") {
+  check_start_waits_for(*this, kill_during_flush());
+}
+
+TEST_CASE_FIXTURE(TwoWals, "giving up an older WAL reuses no offset of a log that the mark omits") {
+  constexpr LogId kExtraLogs = 400;
+  std::filesystem::remove(kill_during_flush(kExtraLogs));
+  options.accept_data_loss = true;
+  SUBCASE("in one start") {}
+  SUBCASE("interrupted before the flush") { interrupt_start(false); }
+  SUBCASE("interrupted after the flush") { interrupt_start(true); }
   open();
-  faults->hang_syncs(FileKind::kTable);
-  const std::uint32_t first = shard->status().generation;
-  while (shard->status().generation == first) append_rounds(1);
-  REQUIRE(append(*shard, kMarkerLog, 0, {}) == ErrorCode::kOk);
-  faults->wait_until_hanging();
-  copy_as_killed(options.directory, options.directory + "-killed");
-  faults->release();
-  options.directory += "-killed";
-  disk = nullptr;
-  const auto wals = files_in(options.directory + "/db", ".log");
-  REQUIRE(wals.size() == 2);
-  check_start_waits_for(*this, wals.front());
+  for (LogId log = kFirstExtraLog; log < kFirstExtraLog + kExtraLogs; ++log)
+    REQUIRE(shard->log_state(log).value().end_offset >= 2);
+}
+
+TEST_CASE_FIXTURE(TwoWals, "a WAL that was given up can be put back until RocksDB has opened") {
+  const std::string wal = kill_during_flush(400);
+  std::filesystem::rename(wal, directory.file("aside"));
+  options.accept_data_loss = true;
+  interrupt_start(false);
+  std::filesystem::rename(directory.file("aside"), wal);
+  open();
+  check_intact();
+}
+
+TEST_CASE_FIXTURE(TwoWals, "a start does not wait for the end of a WAL that a repair has removed") {
+  const std::string wal = kill_during_flush(1);
+  overwrite(wal, 100'000, std::string(std::filesystem::file_size(wal) - 100'000, 'x'));
+  interrupt_start(false);
+  REQUIRE(std::filesystem::file_size(wal) < 150'000);
+  open();
+  CHECK(shard->log_state(1).value().end_offset == end);
 }
 
 TEST_CASE_FIXTURE(Unavailable, "a start does not wait for a WAL that has been flushed and freed") {
@@ -305,7 +386,19 @@ TEST_CASE_FIXTURE(Unavailable, "a start does not wait for a WAL that has been fl
   REQUIRE_FALSE(std::filesystem::exists(wal));
   REQUIRE_FALSE(
       std::filesystem::exists(options.directory + "/segments/" + wal.filename().string()));
-  reopen_as_killed();
+  SUBCASE("with an intact MANIFEST") { reopen_as_killed(); }
+  SUBCASE("without one") {
+    copy_as_killed(options.directory, options.directory + "-killed");
+    options.directory += "-killed";
+    for (const auto& file : std::filesystem::recursive_directory_iterator(options.directory)) {
+      if (file.path().filename().string().starts_with("MANIFEST-"))
+        overwrite(file.path(), 0, std::string(file.file_size(), 'x'));
+    }
+    const auto opened = open_rocksdb_shard(options);
+    REQUIRE_FALSE(opened);
+    CHECK(opened.error().code == ErrorCode::kCorrupt);
+    CHECK(opened.error().message.contains("MANIFEST"));
+  }
 }
 
 }  // namespace
