@@ -1,12 +1,14 @@
 """On the only replica, lost messages return at the next start if their bytes are readable again."""
 
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from confluent_kafka import Producer
 
-from support.backups import fill, read
+from support.backups import Store, fill, read
 from support.nodes import Cluster, Node
+from support.problems import await_problem
 from support.records import fetch
 from support.restored_logs import committed
 from support.waiting import wait_for
@@ -68,6 +70,51 @@ def test_lost_messages_return_one_by_one(start_node: Callable[..., Node], is_kil
     assert consume(node, "s", 1) == later
     node.cli("subscription", "reset", "t", "s", "--to", "earliest", "--yes")
     assert consume(node, "s", 7) == values + later
+
+
+def test_messages_do_not_return_while_their_loss_is_accepted(start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    node.create_topic("t", 1)
+    values = fill(node, "t", 3)
+    restart_flipped(node, "value-1-")
+    wait_until_lost(node, 1)
+    await_problem(node, "messages_lost")
+    node.cli("problems", "accept", "messages_lost")
+    restart_flipped(node, "value-1-")
+    assert lost(node) == 1
+    node.cli("problems", "unmute", "messages_lost")
+    restart_flipped(node)
+    assert (lost(node), read(node, "t")) == (0, values)
+
+
+def test_deduplication_knows_a_returned_message(start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    node.create_topic("t", 1, "--set", "dedup-window-ms=10m")
+
+    def send(name: str) -> int:
+        with node.client() as client, client.producer("t") as producer:
+            return int(producer.send(f"{name}-value".encode(), message_id=name).offset)
+
+    assert [send("first"), send("second")] == [0, 1]
+    node.kill()
+    flip(node, "first-v")
+    node.start()
+    wait_until_lost(node, 0)
+    send("third")  # The snapshot of the next stop covers the lost batch.
+    restart_flipped(node, "first-v")
+    assert (lost(node), send("first")) == (0, 0)
+
+
+def test_messages_of_a_tiered_topic_do_not_return(start_node: Callable[..., Node], tmp_path: Path) -> None:
+    node = start_node()
+    node.create_topic("t", 1)
+    fill(node, "t", 3)
+    node.options = [*node.options, *Store(tmp_path).options]
+    restart_flipped(node, "value-1-")
+    wait_until_lost(node, 1)
+    node.cli("topic", "settings", "t", "--set", "tiering=true")
+    restart_flipped(node, "value-1-")
+    assert lost(node) == 1
 
 
 def test_purged_messages_do_not_return(start_node: Callable[..., Node]) -> None:

@@ -6,33 +6,13 @@
 #include <string>
 #include <utility>
 
-#include "protocol/base/count_text.h"
 #include "server/broker/assembly/broker_loop.h"
 #include "server/broker/memory/memory_governor.h"
+#include "server/broker/replica/lost_return.h"
 #include "server/broker/replica/partition.h"
 #include "server/broker/schemas/node_schemas.h"
-#include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server {
-namespace {
-
-// The subject is the partition's id, so that accepting this loss never hides one in a later topic
-// with the same name.
-Problem loss_problem(Partition& partition) {
-  const std::uint64_t count = partition.lost_messages().count();
-  Problem loss(problems::kMessagesLost,
-               "partition " + std::to_string(partition.index()) + " of topic " +
-                   std::string(short_topic_name(partition.topic_name())) + " has lost " +
-                   count_text(count, "message") + ", which no replica could read");
-  loss.set_topic(partition.topic());
-  loss.subject = std::to_string(partition.id());
-  loss.messages = count;
-  loss.is_error = partition.loop().image().feature_level >= MuteProblemsCommand::kLevel;
-  loss.partitions = {partition.index()};
-  return loss;
-}
-
-}  // namespace
 
 void StateUpkeep::every_second() {
   constexpr std::uint64_t kReportEverySeconds = 10;
@@ -67,7 +47,8 @@ void StateUpkeep::report_partitions() {
   for (const auto& [id, partition] : loop_.partitions()) {
     const Topic& topic = partition->topic();
     if (partition->is_main() && partition->lost_messages().count() > 0)
-      losses.push_back(loss_problem(*partition));
+      losses.push_back(loss_problem(loop_.image(), topic, id, partition->index(),
+                                    partition->lost_messages().count()));
     if (!partition->is_main() || topic.internal()) continue;
     Largest& largest = tenants[topic.name.tenant];
     largest.subscriptions = std::max(largest.subscriptions, topic.subscriptions.size());

@@ -16,7 +16,9 @@
 #include "server/broker/replica/mirror_queue.h"
 #include "server/broker/subscription/partition_outputs.h"
 #include "server/core/batch/kafka_batch.h"
+#include "server/core/metadata/backup_records.h"
 #include "server/core/metadata/partition_replication.h"
+#include "server/core/metadata/problem_mutes.h"
 #include "server/core/partition/due_row.h"
 #include "server/core/partition/state_keys.h"
 #include "server/core/replication/internal_log_record.h"
@@ -66,13 +68,22 @@ Offset loss_end_of(const PartitionLog& partition) {
 
 // Metadata from before this start could lack a replica. The coordinators of an internal topic have
 // continued without the lost records.
-void read_lost_again(const Node& node, const Topic& topic, const PartitionRecord& record,
+void read_lost_again(CoreLoop& loop, const Topic& topic, const PartitionRecord& record,
                      const ReplicationRecord& replication, LostMessages& lost) {
+  const Node& node = loop.node();
   if (replication.replicas.size() != 1 ||
       replication.replicas.front().incarnation != node.incarnation || topic.internal())
     return;
   const std::uint64_t before = lost.count();
-  if (const Status read = return_lost_messages(*node.shard, record.partition_id, lost); !read)
+  // Tiering would replace the messages with the lost batches that it has uploaded, and only the
+  // object store knows how far it has come.
+  if (before == 0 || may_have_remote_messages(topic)) return;
+  // After accepting the loss, the operator may have published the messages again.
+  const Problem loss = loss_problem(loop.image(), topic, record.partition_id, record.index, before);
+  if (find_mute(loop.image(), loss.id()).accepted_messages != 0) return;
+  if (const Status read =
+          return_lost_messages(*node.shard, loop.image_pointer(), record.partition_id, lost);
+      !read)
     log::warn("could not check whether all lost messages are still corrupt",
               {{"topic", topic.name.path()},
                {"partition", record.index},
@@ -105,7 +116,7 @@ Result<std::shared_ptr<Partition>> Partition::open(LoopReplicas& owner, LoopSubs
     return std::unexpected(whole.error());
   auto lost = read_lost_messages(shard, record.partition_id);
   if (!lost) return std::unexpected(lost.error());
-  read_lost_again(shared.logs.replication.loop.node(), *topic, record, replication, *lost);
+  read_lost_again(shared.logs.replication.loop, *topic, record, replication, *lost);
   if (topic->effective.key_index) ANDYX_TRY(drop_outdated_key_index(shard, record.partition_id));
   auto recovered = recover_core(shard, record.partition_id, topic->effective.dedup_window_ms);
   if (!recovered) return std::unexpected(recovered.error());
