@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "protocol/base/try.h"
 #include "server/app/data_directory.h"
 #include "server/app/held_metadata.h"
 #include "storage/files/twin_place.h"
@@ -19,9 +20,12 @@ Status check_is_data_directory(const std::string& path) {
 Result<StoppedNode> open_directory(const RecoveryTarget& target, NodeStorage& disk) {
   StoppedNode directory;
   directory.disk = &disk;
-  auto shard = disk.open_shard({.directory = target.data_dir}, nullptr);
+  storage::RecoveryReport report;
+  auto shard = disk.open_shard({.directory = target.data_dir}, &report);
   if (!shard) return std::unexpected(shard.error());
   directory.shard = std::move(*shard);
+  if (is_new_directory(*directory.shard))
+    ANDYX_TRY(restore_identity(*directory.shard, target.data_dir, report.was_salvaged));
   auto disk_id = disk_id_of(*directory.shard);
   if (!disk_id) return std::unexpected(disk_id.error());
   directory.disk_id = *disk_id;

@@ -145,6 +145,7 @@ def test_an_unreadable_raft_store_does_not_cost_a_node_its_identity(start_node: 
         failed = run_server("--data-dir", node.data, *defaults, "--accept-data-loss")
         assert failed.returncode != 0
         assert str(file) in failed.stderr
+        assert str(file) in run_server("metadata", "force-recover", "--data-dir", node.data).stderr
         file.write_bytes(content)
     node.start()
     wait_for(lambda: lost(node) == len(ORDERS), "the loss")
