@@ -144,8 +144,10 @@ void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, 
                     for (const Problem& one : report.problems) {
                       if (one.code == wanted.problem || one.id() == wanted.problem)
                         mutes.push_back({one.id(), until_us, one.is_error,
-                                         wanted.accepts_loss ? one.messages : 0, one.topic_id,
-                                         one.fingerprint()});
+                                         wanted.accepts_loss
+                                             ? one.messages
+                                             : find_mute(here.image(), one.id()).accepted_messages,
+                                         one.topic_id, one.fingerprint()});
                     }
                     propose_mutes(here, std::move(mutes), std::move(respond));
                   });
