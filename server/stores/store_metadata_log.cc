@@ -53,7 +53,7 @@ Error for_now(Error error) {
 class StoreLog : public std::enable_shared_from_this<StoreLog> {
  public:
   StoreLog(std::unique_ptr<MetadataStore> store, StoreLogOptions options)
-      : store_(std::move(store)), options_(std::move(options)), known_(options.known) {}
+      : store_(std::move(store)), options_(std::move(options)), known_(options_.known) {}
 
   void start() {
     std::thread([self = shared_from_this()] { self->work(); }).detach();

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/apply.h"
 #include "server/core/metadata/problem_mutes.h"
 
 namespace andyx::server::test {
