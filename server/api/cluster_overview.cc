@@ -154,23 +154,6 @@ ClusterCondition condition_of(const ClusterOverview& view) {
   return cluster;
 }
 
-ClusterCondition condition_of(const protocol::ClusterStatusReply* reply) {
-  using flatbuffers::GetString;
-  if (reply == nullptr || reply->nodes() == nullptr) return {};
-  ClusterCondition cluster{reply->controller(), reply->discarded()};
-  if (reply->notes() != nullptr) {
-    for (const auto* note : *reply->notes()) cluster.notes.push_back(note->str());
-  } else if (!GetString(reply->note()).empty()) {  // from a controller before 0.3.0
-    cluster.notes = {reply->note()->str()};
-  }
-  for (const protocol::ClusterNode* node : *reply->nodes())
-    cluster.nodes.push_back({node->node_id(),
-                             GetString(node->host()) + ':' + std::to_string(node->port()),
-                             GetString(node->status()), GetString(node->note()), node->alive(),
-                             node->disk_bytes(), node->disk_free_bytes()});
-  return cluster;
-}
-
 }  // namespace
 
 void look_at_cluster(Admitted<Action::kClusterStatus> admitted,
@@ -184,10 +167,7 @@ void find_cluster_condition(CoreLoop& loop,
                             std::move_only_function<void(const ClusterCondition&)> done) {
   const auto owed = std::make_shared<decltype(done)>(std::move(done));
   query_cluster(
-      loop, false,
-      [owed](const NodeFrame& response) {
-        (*owed)(condition_of(response.frame->body_as_ClusterStatusReply()));
-      },
+      loop, false, [owed](const NodeFrame& response) { (*owed)(read_cluster_condition(response)); },
       [owed](const ClusterOverview& view) { (*owed)(condition_of(view)); });
 }
 

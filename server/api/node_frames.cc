@@ -180,6 +180,24 @@ void ask_cluster_status(CoreLoop& here, NodeId controller, NodeLinks::Done done)
   call_node(here, controller, write, limits::kNodeGatherMs, std::move(done));
 }
 
+ClusterCondition read_cluster_condition(const NodeFrame& response) {
+  const auto* reply = response.frame->body_as_ClusterStatusReply();
+  using flatbuffers::GetString;
+  if (reply == nullptr || reply->nodes() == nullptr) return {};
+  ClusterCondition cluster{reply->controller(), reply->discarded()};
+  if (reply->notes() != nullptr) {
+    for (const auto* note : *reply->notes()) cluster.notes.push_back(note->str());
+  } else if (!GetString(reply->note()).empty()) {  // from a controller before 0.3.0
+    cluster.notes = {reply->note()->str()};
+  }
+  for (const protocol::ClusterNode* node : *reply->nodes())
+    cluster.nodes.push_back({node->node_id(),
+                             GetString(node->host()) + ':' + std::to_string(node->port()),
+                             GetString(node->status()), GetString(node->note()), node->alive(),
+                             node->disk_bytes(), node->disk_free_bytes()});
+  return cluster;
+}
+
 constexpr CallType<NodeId, SafeToStop> kSafeToStopCall{
     {.response = protocol::Body::SafeToStopReply},
     advise_stop_here,

@@ -21,6 +21,7 @@
 #include "server/broker/activity/activity_report.h"
 #include "server/broker/calls/call_type.h"
 #include "server/cluster/node_links.h"
+#include "server/core/cluster/cluster_problems.h"
 #include "server/core/cluster/safe_to_stop.h"
 
 namespace andyx::server {
@@ -50,6 +51,7 @@ extern const CallType<Nothing, AppliedDeletions> kDeletionsCall;
 // This is not a typed call, because a client gets the controller's frame as it is, with any fields
 // that this version does not know.
 void ask_cluster_status(CoreLoop& here, NodeId controller, NodeLinks::Done done);
+ClusterCondition read_cluster_condition(const NodeFrame& response);
 
 void advise_stop_here(CoreLoop& here, const NodeId& node, Done<SafeToStop> done);
 extern const CallType<NodeId, SafeToStop> kSafeToStopCall;

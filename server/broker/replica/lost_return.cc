@@ -19,6 +19,7 @@
 #include "server/broker/replica/abort_repair.h"
 #include "server/broker/replication/replicated_log.h"
 #include "server/broker/replication/sole_copy.h"
+#include "server/broker/source/log_source.h"
 #include "server/core/batch/batch_editor.h"
 #include "server/core/cluster/problem_kinds.h"
 #include "server/core/metadata/command.h"
@@ -71,7 +72,7 @@ Offset end_of_batch(const SharedBytes& bytes) {
 // Returns the header of the lost batch that has `offset`, or nothing if another batch has it.
 Result<std::optional<batch::Header>> lost_batch_at(storage::StorageShard& shard, storage::LogId log,
                                                    Offset offset) {
-  const auto read = shard.read(log, offset, 1);
+  const auto read = LogSource(shard, log).read(offset, 1);
   if (!read && read.error().code != ErrorCode::kCorrupt) ANDYX_TRY(read);
   if (!read || read->empty()) return std::nullopt;
   const batch::Header header = *batch::read_header(read->front().span());
