@@ -86,19 +86,24 @@ def test_bad_mutes_are_rejected(node: Node) -> None:
     for command in (
         "mute no_such_code --for 1h",
         "mute node_offline:9 --for 1h",
-        "mute no_consumer --for 91d",
         "unmute no_consumer",
         "accept no_consumer",
         "accept messages_lost",
     ):
         assert cli_error(node, "problems", *command.split()) == "bad_argument", command
-    for command in "mute no_consumer", "mute no_consumer --for 0s":
+    for command in (
+        "mute no_consumer",
+        "mute no_consumer --for 0s",
+        "mute no_consumer --for 91d",
+        "mute no_consumer --for 1h --topic t",
+    ):
         assert node.try_cli("problems", *command.split()).returncode == 1, command
     assert cli_error(node, "problems", "--topic", "missing") == "unknown_topic"
     for body in (
         {"duration_ms": 1_000},
         {"problem": "no_consumer"},
         {"problem": "no_consumer", "duration_ms": -1},
+        {"problem": "no_consumer", "duration_ms": 91 * 86_400_000},
         {"problem": "no_consumer", "duration_ms": 2**63 - 1},
         {"problem": "no_consumer", "duration_ms": 1_000, "unknown": 1},
         {"problem": "messages_lost", "duration_ms": 1_000, "accept": True},
