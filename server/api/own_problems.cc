@@ -17,9 +17,12 @@ namespace {
 
 void add_disk_problems(const Node& node, Problems& all) {
   const NodeId id = node.config.node_id;
+  std::string erasure_error;
   for (const DiskReport& disk : report_disks(node)) {
+    if (disk.is_offline()) continue;  // The node's note reports that.
+    if (erasure_error.empty()) erasure_error = disk.status.erasure.error;
     const auto& [stalled_ms, error] = disk.status.reclaiming;
-    if (stalled_ms == 0 || disk.is_offline()) continue;  // The node's note reports an offline disk.
+    if (stalled_ms == 0) continue;
     Problem& found = all.emplace_back(stalled_problem(
         problems::kReclaimStalled, fmt::format("node {} cannot free space in {}", id, disk.path),
         stalled_ms, error));
@@ -27,10 +30,10 @@ void add_disk_problems(const Node& node, Problems& all) {
     found.subject = fmt::format("{}:{}", id, disk.path);
     found.tenant = kOperatorsOnly;
   }
-  if (const std::string error = node.shard->status().erasure.error; !error.empty()) {
+  if (!erasure_error.empty()) {
     Problem& found = all.emplace_back(
         problems::kErasureFailed,
-        fmt::format("node {} could not erase all deleted messages: {}", id, error));
+        fmt::format("node {} could not erase all deleted messages: {}", id, erasure_error));
     found.nodes = {id};
     found.tenant = kOperatorsOnly;
   }
