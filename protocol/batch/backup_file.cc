@@ -24,12 +24,19 @@ struct Head {
   std::int64_t created_us;
   std::uint64_t image_bytes;
 };
-static_assert(sizeof(Head) == 64);
-constexpr std::size_t kChecksumBytes = 8;
+static_assert(sizeof(Head) == kBackupHeadBytes);
+constexpr std::size_t kChecksumBytes = kBackupChecksumBytes;
 
 }  // namespace
 
 std::vector<std::uint8_t> encode_backup(const BackupHead& head, ByteSpan image) {
+  std::vector<std::uint8_t> bytes(kBackupHeadBytes + image.size() + kChecksumBytes);
+  std::ranges::copy(image, bytes.begin() + kBackupHeadBytes);
+  complete_backup(head, bytes);
+  return bytes;
+}
+
+void complete_backup(const BackupHead& head, std::span<std::uint8_t> file) {
   Head out{.magic = {},
            .format = kFormat,
            .zero = 0,
@@ -37,15 +44,12 @@ std::vector<std::uint8_t> encode_backup(const BackupHead& head, ByteSpan image) 
            .version = head.version,
            .image_hash = head.image_hash,
            .created_us = head.created_us,
-           .image_bytes = image.size()};
+           .image_bytes = file.size() - kBackupHeadBytes - kChecksumBytes};
   std::memcpy(out.magic, kMagic, sizeof kMagic);
   std::ranges::copy(head.cluster_id, out.cluster_id);
-  std::vector<std::uint8_t> bytes(sizeof out + image.size() + kChecksumBytes);
-  std::memcpy(bytes.data(), &out, sizeof out);
-  std::ranges::copy(image, bytes.begin() + sizeof out);
-  const std::uint64_t checksum = batch::checksum64({bytes.data(), bytes.size() - kChecksumBytes});
-  std::memcpy(bytes.data() + bytes.size() - kChecksumBytes, &checksum, kChecksumBytes);
-  return bytes;
+  std::memcpy(file.data(), &out, sizeof out);
+  const std::uint64_t checksum = batch::checksum64(file.first(file.size() - kChecksumBytes));
+  std::memcpy(file.last(kChecksumBytes).data(), &checksum, kChecksumBytes);
 }
 
 Result<BackupFile> decode_backup(ByteSpan bytes) {

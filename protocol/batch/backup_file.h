@@ -4,7 +4,9 @@
 #pragma once
 
 #include <array>
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "protocol/base/error.h"
@@ -24,7 +26,11 @@ struct BackupFile {
   ByteSpan image;  // points into what was decoded
 };
 
+inline constexpr std::size_t kBackupHeadBytes = 64, kBackupChecksumBytes = 8;
+
 std::vector<std::uint8_t> encode_backup(const BackupHead& head, ByteSpan image);
+// Does the same in place. `file` has the image, with room for the head and the checksum around it.
+void complete_backup(const BackupHead& head, std::span<std::uint8_t> file);
 
 // kCorrupt: it is none, or not whole, or a bit of it differs. kUnsupportedVersion: of a newer
 // program.

@@ -29,8 +29,9 @@ void with_pulls(Session& session, Done<T> done, Work work) {
 Result<MetadataPulls::Part> backup_part(Node& node, Position version, std::size_t offset) {
   if (version == 0) {
     const auto image = node.controller->image();
+    const SharedBytes file = backup_of(*image, net::wall_time_us());
     node.backup =
-        std::make_shared<const std::vector<std::uint8_t>>(backup_of(*image, net::wall_time_us()));
+        std::make_shared<const std::vector<std::uint8_t>>(file.data(), file.data() + file.size());
     node.backup_version = image->position;
   } else if (node.backup == nullptr || node.backup_version != version ||
              offset >= node.backup->size()) {

@@ -10,9 +10,7 @@
 
 namespace andyx::server {
 
-SharedBytes StoredBackup::encode_image() const {
-  return SharedBytes::copy_of(backup_of(*image, image_time_us));
-}
+SharedBytes StoredBackup::encode_image() const { return backup_of(*image, image_time_us); }
 
 std::vector<PartitionId> logs_needing(ChunkCache& cache, const Manifest& manifest,
                                       const ChunkSpan& chunk) {

@@ -20,12 +20,14 @@ std::array<std::uint8_t, 16> bytes_of(const Uuid& id) {
 
 }  // namespace
 
-std::vector<std::uint8_t> backup_of(const Image& image, TimeUs created_us) {
+SharedBytes backup_of(const Image& image, TimeUs created_us) {
   const BackupHead head{.cluster_id = bytes_of(image.cluster_id),
                         .version = image.position,
                         .image_hash = image.hash(),
                         .created_us = created_us};
-  return encode_backup(head, encode_snapshot(image));
+  SharedBytes file = encode_snapshot(image, {kBackupHeadBytes, kBackupChecksumBytes});
+  complete_backup(head, {file.mutable_data(), file.size()});
+  return file;
 }
 
 Result<ImageBackup> read_backup(ByteSpan bytes) {

@@ -9,7 +9,7 @@
 
 namespace andyx::server {
 
-std::vector<std::uint8_t> backup_of(const Image& image, TimeUs created_us);
+SharedBytes backup_of(const Image& image, TimeUs created_us);
 
 struct ImageBackup {
   BackupHead head;

@@ -3,6 +3,7 @@
 #include <malloc.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "common_generated.h"
 #include "protocol/base/limits.h"
@@ -478,11 +479,42 @@ void release_heap_before_allocating(std::uint64_t bytes) {
   if (bytes >= 4 * limits::kMiB) malloc_trim(0);
 }
 
+// Lets a builder work in shared bytes. It has two buffers only while it grows.
+class SnapshotAllocator final : public flatbuffers::Allocator {
+ public:
+  explicit SnapshotAllocator(SnapshotMargins margins) : margins_(margins) {}
+
+  std::uint8_t* allocate(std::size_t bytes) override {
+    previous_ = std::exchange(
+        buffer_, SharedBytes::allocate(margins_.before_bytes + bytes + margins_.after_bytes));
+    return buffer_.mutable_data() + margins_.before_bytes;
+  }
+  void deallocate(std::uint8_t* /*bytes*/, std::size_t /*size*/) override { previous_ = {}; }
+
+  // A builder fills its buffer from the end.
+  SharedBytes with_margins(std::size_t built_bytes) const {
+    const std::size_t bytes = margins_.before_bytes + built_bytes + margins_.after_bytes;
+    return buffer_.slice(buffer_.size() - bytes, bytes);
+  }
+
+ private:
+  const SnapshotMargins margins_;
+  SharedBytes buffer_, previous_;
+};
+
 }  // namespace
 
 EntryBytes encode_snapshot(const Image& image) {
-  release_heap_before_allocating(schemas_of(image).bytes);
-  FlatBufferBuilder out;
+  const SharedBytes bytes = encode_snapshot(image, {});
+  return {bytes.data(), bytes.data() + bytes.size()};
+}
+
+SharedBytes encode_snapshot(const Image& image, SnapshotMargins margins) {
+  const std::size_t schema_bytes = schemas_of(image).bytes;
+  release_heap_before_allocating(schema_bytes);
+  SnapshotAllocator allocator(margins);
+  // Growing would copy the schemas. Pages that stay unused take no memory.
+  FlatBufferBuilder out(limits::kKiB + schema_bytes + (schema_bytes / 4), &allocator);
   std::vector<Offset<wire::NodeSnapshot>> nodes;
   for (const NodeRecord& node : image.nodes) nodes.push_back(write(out, node));
   std::vector<Offset<wire::TopicSnapshot>> topics;
@@ -519,7 +551,7 @@ EntryBytes encode_snapshot(const Image& image) {
       identity_vector, static_cast<std::uint32_t>(image.feature_level), relocation_vector,
       acl_vector, group_config_vector, image.schemas ? registry.next_id : 0, schemas, versions,
       subjects, namespaces, removed_nodes, deleted_topics, image.forgotten_epoch));
-  return {out.GetBufferPointer(), out.GetBufferPointer() + out.GetSize()};
+  return allocator.with_margins(out.GetSize());
 }
 
 Result<std::shared_ptr<const Image>> decode_snapshot(ByteSpan bytes) {

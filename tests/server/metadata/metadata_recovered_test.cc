@@ -29,9 +29,10 @@ struct Fixture {
 };
 
 TEST_CASE_FIXTURE(Fixture, "a backup gives back the image, and is held against its head") {
-  auto bytes = backup_of(image(), 5);
-  const auto backup = read_backup(bytes);
+  const SharedBytes bytes = backup_of(image(), 5);
+  const auto backup = read_backup(bytes.span());
   REQUIRE(backup.has_value());
+  CHECK(std::ranges::equal(bytes.span(), encode_backup(backup->head, encode_snapshot(image()))));
   CHECK(backup->image->hash() == image().hash());
   CHECK(backup->head.version == image().position);
   CHECK(backup->head.created_us == 5);
