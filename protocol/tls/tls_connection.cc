@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <string_view>
 
 #include "protocol/base/limits.h"
 #include "protocol/tls/openssl_error.h"
@@ -17,6 +18,7 @@ constexpr std::size_t kRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH;
 constexpr std::size_t kRecordOverhead = 64;  // header, tag, nonce and type of any cipher
 // A large frame is sent in steps, so that the socket gets each while it is in the CPU's cache.
 constexpr std::size_t kEncryptStepBytes = 256 * limits::kKiB;
+constexpr std::uint64_t kKeepBuffersMs = 250;
 constexpr std::uint32_t kAlertLingerMs = 200;
 constexpr std::uint64_t kRecordsOfKey = 1 << 23;  // under what AES-GCM allows (RFC 8446, 5.5)
 
@@ -46,6 +48,7 @@ TlsConnection::TlsConnection(net::Loop& loop, std::unique_ptr<net::Connection> c
       ssl_(std::move(ssl)),
       side_(side),
       state_(side == Side::kServer ? State::kFirstByte : State::kHandshake),
+      buffers_timer_(loop.timer()),
       patience_(loop.timer()) {
   BIO* const bio = BIO_new(bio_method());
   BIO_set_data(bio, this);
@@ -114,6 +117,20 @@ bool TlsConnection::flush() {
   const SharedBytes bytes = std::exchange(encrypted_, {});
   const std::size_t size = std::exchange(encrypted_bytes_, 0);
   return connection_->send({.head = bytes.slice(0, size), .body = {}, .tail = {}});
+}
+
+// OpenSSL frees its two buffers after each record, which suits idle connections. One that carries
+// large frames keeps them for a moment.
+void TlsConnection::keep_buffers() {
+  if ((SSL_get_mode(ssl_.get()) & SSL_MODE_RELEASE_BUFFERS) == 0) return;
+  SSL_clear_mode(ssl_.get(), SSL_MODE_RELEASE_BUFFERS);
+  SSL_set_mode(ssl_.get(), 0);  // From version 3.2, only this applies it, and only to reading.
+  buffers_timer_->start(kKeepBuffersMs, 0, [this] {
+    SSL_set_mode(ssl_.get(), SSL_MODE_RELEASE_BUFFERS);
+    // Before version 3.0.14, OpenSSL would also free a record that it has not read completely.
+    if (SSL_has_pending(ssl_.get()) == 0 && std::string_view(SSL_rstate_string(ssl_.get())) == "RH")
+      SSL_free_buffers(ssl_.get());
+  });
 }
 
 // ---- Receiving ----
@@ -195,6 +212,7 @@ void TlsConnection::hands_shaken() {
 }
 
 void TlsConnection::decrypt() {
+  if (received_.size() >= kRecordBytes / 2) keep_buffers();
   bool destroyed = false;
   destroyed_ = &destroyed;
   while (handler_ != nullptr && connection_->open()) {
@@ -271,6 +289,7 @@ bool TlsConnection::send(net::Pieces pieces) {
 // Small pieces share a record.
 void TlsConnection::encrypt(const net::Pieces& pieces) {
   std::size_t unwritten_bytes = size_of(pieces);
+  if (unwritten_bytes >= kRecordBytes / 2) keep_buffers();
   const auto write = [&](std::span<const std::uint8_t> plain) {
     if (encrypted_.size() - encrypted_bytes_ < plain.size() + kRecordOverhead) {
       if (encrypted_bytes_ > 0) flush();

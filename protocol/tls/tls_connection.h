@@ -66,6 +66,7 @@ class TlsConnection final : public net::Connection, private net::ConnectionHandl
   void decrypt();
   void encrypt(const net::Pieces& pieces);
   void write_record(std::span<const std::uint8_t> plain);
+  void keep_buffers();
   bool flush();
   void fail_with(Error reason);
 
@@ -86,6 +87,7 @@ class TlsConnection final : public net::Connection, private net::ConnectionHandl
   std::size_t encrypted_bytes_ = 0;
   std::uint64_t records_ = 0;  // sent
   bool peer_has_ended_ = false;
+  std::unique_ptr<net::Loop::Timer> buffers_timer_;
 
   // Until the handshake is done.
   std::vector<net::Pieces> early_;
