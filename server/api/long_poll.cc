@@ -1,6 +1,7 @@
 #include "server/api/long_poll.h"
 
 #include <algorithm>
+#include <cassert>
 #include <iterator>
 #include <utility>
 
@@ -23,28 +24,29 @@ constexpr std::uint64_t kStorageGraceMs = 1'000;
 LongPoll::LongPoll(CoreLoop& home, Isolation isolation)
     : home_(home), isolation_(isolation), readers_(home.node().loops.size()) {}
 
-void LongPoll::add(const Admitted<Action::kFetch>& admitted, const Wanted& wanted) {
+void LongPoll::add([[maybe_unused]] const Admitted<Action::kFetch>& admitted, const Topic& topic,
+                   const Wanted& wanted) {
+  assert(admitted.resource().topic == topic.id);
   const auto slot = static_cast<std::uint32_t>(result_.partitions.size());
   Status& status = result_.partitions.emplace_back().status;
-  const TopicId topic = admitted.resource().topic;
-  auto record = find_main_record(home_, topic, wanted.partition);
-  if (!record && record.error().code == ErrorCode::kNotMain &&
-      wanted.follower == home_.node().config.node_id)
-    record = home_.image().find_partition(topic, wanted.partition);
-  status =
-      record ? check_active(*home_.image().find_topic(topic)) : std::unexpected(record.error());
+  const PartitionRecord& record = topic.partitions()[wanted.partition];
+  const NodeId self = home_.node().config.node_id;
+  if (record.main != self && wanted.follower != self)
+    status = std::unexpected(find_main_record(home_, topic.id, wanted.partition).error());
+  else if (!topic.effective.tenant_active)
+    status = check_active(topic);
   if (!status) {
     wait_over_ = true;
     return;
   }
-  CoreLoop& owner = home_.node().loop_of((*record)->partition_id);
+  CoreLoop& owner = home_.node().loop_of(record.partition_id);
   std::shared_ptr<LoopReader>& reader = readers_[owner.index()];
   if (!reader) {
     reader = std::make_shared<LoopReader>(owner, *this);
     ++silent_readers_;
   }
   reader->add({.slot = slot,
-               .id = (*record)->partition_id,
+               .id = record.partition_id,
                .epoch = wanted.epoch,
                .offset = wanted.offset,
                .max_bytes = wanted.max_bytes,

@@ -73,8 +73,8 @@ class LongPoll : public std::enable_shared_from_this<LongPoll> {
   LongPoll(CoreLoop& home, Isolation isolation);
 
   void reserve(std::size_t partitions) { result_.partitions.reserve(partitions); }
-  // Adds a partition of the token's topic.
-  void add(const Admitted<Action::kFetch>& admitted, const Wanted& wanted);
+  // Adds an existing partition of the token's topic, which must be from the loop's current image.
+  void add(const Admitted<Action::kFetch>& admitted, const Topic& topic, const Wanted& wanted);
   // Calls `finished` on this loop, possibly immediately. The wait ends early if a partition fails
   // or has more than the limits allow.
   void start(const Limits& limits, Finished finished);

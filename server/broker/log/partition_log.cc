@@ -98,6 +98,13 @@ bool PartitionLog::serves_as_follower() const {
          holds_lease(loop_);
 }
 
+void PartitionLog::prefetch_for_fetch() const {
+  for (const void* const field :
+       std::initializer_list<const void*>{&core_, &core_.producers().transactions(), &role_,
+                                          &serving_, &cache_, &reader_, &remote_, &location_})
+    __builtin_prefetch(field);
+}
+
 Status PartitionLog::check_not_isolated() const {
   const ReplicationControl* const control = loop_.node().replication;
   if (control == nullptr || !control->is_isolated_from(record_)) return {};

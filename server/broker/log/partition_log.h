@@ -73,6 +73,8 @@ class PartitionLog : public std::enable_shared_from_this<PartitionLog>,
   ProducerSnapshot& producer_snapshot() { return producer_snapshot_; }
   DiscardWatch& discards() { return discards_; }
   PartitionReader& reader() { return reader_; }
+  // Starts to load the fields that a fetch examines into the CPU's cache.
+  void prefetch_for_fetch() const;
   const LostMessages& lost_messages() const { return lost_messages_; }
   const LogLocation& location() const { return location_; }
   ReplicatedLog& messages() { return log_; }

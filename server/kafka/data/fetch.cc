@@ -208,12 +208,13 @@ void FetchCall::add_to_poll(LongPoll& poll, std::size_t first, std::size_t end) 
     polled_parts_.push_back(&part);
     const auto index = static_cast<std::uint32_t>(wanted.partition);
     // A negative offset becomes one that is out of range.
-    poll.add(*admitted, {.partition = index,
-                         .offset = static_cast<Offset>(wanted.fetch_offset),
-                         .max_bytes = byte_limit(wanted.partition_max_bytes),
-                         .epoch = main_epoch_of(wanted.current_leader_epoch),
-                         .follower = closest_follower(part, topic.topic()->partitions()[index]),
-                         .watcher = borrowed_.session->watch(*part.entry)});
+    poll.add(*admitted, *topic.topic(),
+             {.partition = index,
+              .offset = static_cast<Offset>(wanted.fetch_offset),
+              .max_bytes = byte_limit(wanted.partition_max_bytes),
+              .epoch = main_epoch_of(wanted.current_leader_epoch),
+              .follower = closest_follower(part, topic.topic()->partitions()[index]),
+              .watcher = borrowed_.session->watch(*part.entry)});
   }
 }
 
