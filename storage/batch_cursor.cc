@@ -1,7 +1,6 @@
 #include "storage/batch_cursor.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace andyx::storage {
 
@@ -11,59 +10,46 @@ SharedBytes batch_in_row(std::string_view row) {
 
 // Does not move past the row that reaches `to_`, because the next one may be in a corrupt block.
 bool BatchCursor::load_row() {
-  if (!row_.empty()) {
-    if (row_.back().last + 1 >= to_ || !rows_.Valid()) return false;
+  const bool is_first = loaded_end_ == 0;
+  if (!is_first) {
+    if (loaded_end_ >= to_ || !rows_.Valid()) return false;
     rows_.Next();
   }
   const auto key = rows_.Valid() ? decode_batch_key(rows_.key().ToStringView()) : std::nullopt;
   if (!key) return false;
-  if (!decode_batch_row(key->last_offset, rows_.value().ToStringView(), row_))
-    row_.push_back({.last = key->last_offset});
-  for (in_row_ = 0; row_[in_row_].last < from_; ++in_row_)
-    first_base_offset_ = row_[in_row_].last + 1;
+  const std::string_view row = rows_.value().ToStringView();
+  if (!append_batch_row(key->last_offset, row, loaded_))
+    loaded_.push_back({key->last_offset, {.size = static_cast<std::uint32_t>(row.size())}});
+  loaded_end_ = key->last_offset + 1;
+  if (is_first) {
+    begin_ = static_cast<std::size_t>(
+        std::ranges::lower_bound(loaded_, from_, {}, &PlacedBatch::last) - loaded_.begin());
+    if (begin_ > 0) first_base_offset_ = loaded_[begin_ - 1].last + 1;
+  }
   return true;
 }
 
-bool BatchCursor::next() {
-  if (++at_ < last_offsets_.size()) return true;
-  at_ = 0;
-  last_offsets_.clear();
-  places_.clear();
-  loader_.reset();
-  for (; places_.size() == last_offsets_.size() && (in_row_ < row_.size() || load_row());
-       ++in_row_) {
-    const auto& [last, place] = row_[in_row_];
-    if (last >= to_ ||
-        (!places_.empty() && (place.file != places_.front().file || place.size > wanted_bytes_)))
+bool BatchCursor::next(std::size_t max_bytes) {
+  begin_ += size_;
+  size_ = 0;
+  pieces_.clear();
+  if (2 * begin_ >= loaded_.size()) {
+    loaded_.erase(loaded_.begin(), loaded_.begin() + static_cast<std::ptrdiff_t>(begin_));
+    begin_ = 0;
+  }
+  for (std::size_t bytes = 0;; ++size_) {
+    const bool needs_row = begin_ + size_ == loaded_.size();
+    if (needs_row && ((size_ > 0 && pieces_.front().file == 0) || !load_row())) break;
+    const auto& [last, place] = loaded_[begin_ + size_];
+    bytes += place.size;
+    if (last >= to_ || (size_ > 0 && (bytes > max_bytes || place.file != pieces_.front().file)))
       break;
-    if (places_.capacity() == 0) {
-      constexpr std::uint64_t kMaxReserved = 1'024;
-      places_.reserve(std::min(
-          {(wanted_bytes_ / (std::uint64_t{place.size} + 1)) + 2, to_ - from_, kMaxReserved}));
-      last_offsets_.reserve(places_.capacity());
-    }
-    last_offsets_.push_back(last);
-    if (place.file != 0) {
-      places_.push_back(place);
-      wanted_bytes_ -= std::min<std::size_t>(wanted_bytes_, place.size);
-    } else {
-      in_row_batch_ = batch_in_row(rows_.value().ToStringView());
-    }
+    if (needs_row || size_ == 0)
+      pieces_.push_back(place);
+    else
+      pieces_.back().size = place.at + place.size - pieces_.back().at;
   }
-  return !last_offsets_.empty();
-}
-
-std::optional<Place> BatchCursor::place() const {
-  return places_.empty() ? std::nullopt : std::optional(places_[at_]);
-}
-
-void BatchCursor::read(LogId log, Result<SharedBytes>& bytes) {
-  if (places_.empty()) {
-    bytes = std::move(in_row_batch_);
-    return;
-  }
-  if (at_ == 0) loader_.emplace(segments_, log, places_);
-  if (!loader_->next(*bytes)) bytes = segments_.read(places_[at_]);
+  return size_ > 0;
 }
 
 }  // namespace andyx::storage

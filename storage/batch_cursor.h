@@ -1,16 +1,16 @@
-// Steps through the rows of one log's batches. It stays ahead in the rows, so that it can read many
-// batches together. Nothing is verified. One thread; blocks on the disk.
+// Steps through the rows of one log's batches. It stays ahead in the rows, so that many batches can
+// be read together. One thread; blocks on the disk.
 #pragma once
 
 #include <rocksdb/iterator.h>
 
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
-#include "storage/batch_loader.h"
+#include "protocol/base/shared_bytes.h"
 #include "storage/batch_rows.h"
-#include "storage/segments.h"
 
 namespace andyx::storage {
 
@@ -20,18 +20,17 @@ SharedBytes batch_in_row(std::string_view row);
 class BatchCursor {
  public:
   // `rows` is at the first row whose key is not below `from`, and ends with the log. The cursor
-  // visits the batches that end in [from, to). Beyond `wanted_bytes`, they are read one at a time.
-  BatchCursor(rocksdb::Iterator& rows, Segments& segments, Offset from, Offset to,
-              std::size_t wanted_bytes)
-      : rows_(rows), segments_(segments), from_(from), to_(to), wanted_bytes_(wanted_bytes) {}
+  // visits the batches that end in [from, to).
+  BatchCursor(rocksdb::Iterator& rows, Offset from, Offset to)
+      : rows_(rows), from_(from), to_(to) {}
 
-  // Moves to the first or the next batch. After false, `rows` has the reason.
-  bool next();
-  Offset last_offset() const { return last_offsets_[at_]; }
-  std::optional<Place> place() const;  // nothing if the batch is in its row
-  std::size_t size() const { return places_.empty() ? in_row_batch_.size() : places_[at_].size; }
-  // Call it once for each batch, with the same `bytes`, which then share few reference counts.
-  void read(LogId log, Result<SharedBytes>& bytes);
+  // Moves to the next batches that are in one file: as many as fit into `max_bytes`, but at least
+  // one. After false, `rows` has the reason.
+  bool next(std::size_t max_bytes);
+  // A batch of format 2 comes alone. Its place has only a size, and it is the value of `rows`.
+  std::span<const PlacedBatch> batches() const { return std::span(loaded_).subspan(begin_, size_); }
+  // Returns the same bytes with one place for each row, so that an extent is planned as a whole.
+  std::span<const Place> pieces() const { return pieces_; }
   // Returns where the first batch begins if that is inside an extent.
   std::optional<Offset> first_base_offset() const { return first_base_offset_; }
 
@@ -39,19 +38,13 @@ class BatchCursor {
   bool load_row();
 
   rocksdb::Iterator& rows_;
-  Segments& segments_;
   const Offset from_, to_;
-  std::size_t wanted_bytes_;
   std::optional<Offset> first_base_offset_;
-  // The current row. Its place is empty if it is a batch of format 2.
-  std::vector<PlacedBatch> row_;
-  std::size_t in_row_ = 0;
-  // The batches that are read together.
-  std::vector<Offset> last_offsets_;
-  std::vector<Place> places_;
-  SharedBytes in_row_batch_;
-  std::optional<BatchLoader> loader_;
-  std::size_t at_ = 0;
+  // The current batches, and the rest of the last row that was loaded.
+  std::vector<PlacedBatch> loaded_;
+  std::size_t begin_ = 0, size_ = 0;
+  std::vector<Place> pieces_;
+  Offset loaded_end_ = 0;  // 0 until a row has been loaded
 };
 
 }  // namespace andyx::storage

@@ -3,16 +3,21 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <utility>
 
+#include "protocol/batch/batch_reader.h"
+#include "protocol/batch/checksum.h"
 #include "storage/steady_time.h"
 
 namespace andyx::storage {
 namespace {
 
-constexpr std::size_t kLoadStepBytes = 272 << 10;  // two extents, or four full batches
-constexpr std::size_t kSharedBufferBytes = 64 << 10;
+constexpr std::size_t kLoadStepBytes = 272 << 10;     // two extents, or four full batches
+constexpr std::size_t kSharedBufferBytes = 64 << 10;  // for short reads
 // Moving a larger batch costs more than passing it on as a run of its own.
 constexpr std::size_t kMaxMovedBytes = 8 << 10;
+// A single read leaves nothing to prefetch, unless it is so short that it may be widened.
+constexpr std::size_t kWidenedReadBytes = 64 << 10;
 // A read from the page cache is faster than this, and one from a disk is slower.
 constexpr std::int64_t kCachedReadUs = 25, kCachedBytesPerUs = 2'000;
 
@@ -22,65 +27,101 @@ std::int64_t blocking_waits() {
   return ::getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_nvcsw : steady_us();
 }
 
+// The checksums cover every byte, so the header is as valid as it was when it was written. Rows of
+// format 3 have no checksum for the start of the header.
+bool is_intact(const std::uint8_t* stored, const PlacedBatch& placed) {
+  const ByteSpan bytes(stored, placed.place.size);
+  if (bytes.size() < batch::kHeaderBytes ||
+      (placed.place.head_check == 0 ? !batch::read_header(bytes)
+                                    : head_check(bytes) != placed.place.head_check))
+    return false;
+  return batch::load<std::uint32_t>(stored + batch::at::kSize) == bytes.size() &&
+         batch::load<Offset>(stored + batch::at::kBaseOffset) +
+                 batch::load<std::uint32_t>(stored + batch::at::kCount) ==
+             placed.last + 1 &&
+         batch::load<std::uint64_t>(stored + batch::at::kChecksum) ==
+             batch::checksum64(bytes.subspan(batch::kChecksumFrom));
+}
+
 }  // namespace
 
-BatchLoader::BatchLoader(Segments& segments, LogId log, std::span<const Place> places)
+BatchLoader::BatchLoader(Segments& segments, LogId log, std::span<const Place> pieces,
+                         batch::RunWriter& out)
     : segments_(segments),
       log_(log),
-      file_(segments.reader(places.front().file).value_or(nullptr)) {
+      out_(out),
+      file_(pieces.front().file == 0 ? nullptr
+                                     : segments.reader(pieces.front().file).value_or(nullptr)) {
   if (!file_) return;
-  reads_ = merge_reads(places, kLoadStepBytes);
+  reads_ = merge_reads(pieces, kLoadStepBytes);
   direct_ = segments.direct_reader(reads_);
-  if (direct_)
-    reads_ = merge_reads(places);  // Direct reads wait for each other.
-  else
-    waits_ = blocking_waits();
+  if (direct_) reads_ = merge_reads(pieces);  // Direct reads wait for each other.
+  may_prefetch_ = !direct_ && (reads_.size() > 1 || reads_.front().size() < kWidenedReadBytes);
+  if (may_prefetch_) waits_ = blocking_waits();
   left_ = reads_;
 }
 
-bool BatchLoader::next(SharedBytes& batch) {
-  if (current_.places.empty() && !read_next()) return false;
-  const Place& place = current_.places.front();
-  current_.places = current_.places.subspan(1);
-  const std::uint64_t begin = begin_of(place);
-  const std::size_t from = read_at_ + (begin - current_.begin);
-  const std::size_t to = place.size <= kMaxMovedBytes ? used_ : from;
-  const std::size_t size = wal::strip_heads(reinterpret_cast<char*>(buffer_.mutable_data()) + from,
-                                            end_of(place) - begin, begin, from - to);
-  batch.assign(buffer_, to, size);
-  used_ = to + size;
-  return true;
+std::size_t BatchLoader::load(std::span<const PlacedBatch> batches, Offset next,
+                              bool may_begin_below) {
+  if (std::exchange(has_rejected_, false)) return 0;
+  if (step_.places.empty()) read_next();
+  if (data_ == nullptr) return 0;
+  const Place last = step_.places.back();
+  std::size_t added = 0;
+  for (const PlacedBatch& placed : batches) {
+    const Place& place = placed.place;
+    if (place.record == last.record && place.at + place.size == last.at + last.size)
+      step_.places = {};
+    std::uint8_t* const stored = join(place);
+    const Offset base_offset = is_intact(stored, placed)
+                                   ? batch::load<Offset>(stored + batch::at::kBaseOffset)
+                                   : kNoOffset;
+    if (base_offset > next || (base_offset < next && (added > 0 || !may_begin_below))) {
+      has_rejected_ = added > 0;
+      break;
+    }
+    place.size <= kMaxMovedBytes ? out_.copy(stored) : out_.keep(stored);
+    next = placed.last + 1;
+    ++added;
+    if (step_.places.empty()) break;
+  }
+  return added;
 }
 
-bool BatchLoader::read_next() {
-  if (left_.empty()) return false;
+// Returns the bytes of a batch of the step, after removing any headers of the WAL from them.
+std::uint8_t* BatchLoader::join(const Place& place) const {
+  const std::uint64_t begin = begin_of(place);
+  std::uint8_t* const bytes = data_ + (begin - step_.begin);
+  if ((begin % wal::kBlockBytes) + place.size > wal::kBlockBytes)
+    wal::strip_heads(reinterpret_cast<char*>(bytes), end_of(place) - begin, begin);
+  return bytes;
+}
+
+void BatchLoader::read_next() {
+  data_ = nullptr;
+  if (left_.empty()) return;
   const MergedRead& merged = left_.front();
-  if (direct_) {
-    buffer_ = direct_->read(merged.begin, merged.size());
-    used_ = 0;
-  }
-  if (direct_ ? buffer_.empty() : !read_cached(merged)) {
+  if (direct_) out_.use(direct_->read(merged.begin, merged.size()));
+  if (direct_ ? out_.room().empty() : !read_cached(merged)) {
     left_ = {};
-    return false;
+    return;
   }
-  current_ = merged;
-  read_at_ = used_;
+  step_ = merged;
+  data_ = out_.room().data();
   left_ = left_.subspan(1);
-  return true;
 }
 
 bool BatchLoader::read_cached(const MergedRead& merged) {
   static const rocksdb::IOOptions options;
-  if (used_ + merged.size() > buffer_.size()) {
+  if (merged.size() > out_.room().size()) {
     std::size_t bytes = merged.size();
     for (const MergedRead& later : left_.subspan(1)) {
       if (bytes + later.size() > kSharedBufferBytes) break;
       bytes += later.size();
     }
-    buffer_ = SharedBytes::allocate(bytes);
-    used_ = 0;
+    out_.use(SharedBytes::allocate(bytes));
   }
-  char* const data = reinterpret_cast<char*>(buffer_.mutable_data()) + used_;
+  char* const data = reinterpret_cast<char*>(out_.room().data());
   rocksdb::Slice got;
   const std::int64_t started_us = may_prefetch_ ? steady_us() : 0;
   if (!file_->Read(merged.begin, merged.size(), options, &got, data, nullptr).ok() ||

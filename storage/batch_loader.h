@@ -1,6 +1,6 @@
 // Reads batches of one log from one segment with few calls, in steps that fit into the CPU's cache.
-// It removes the WAL's headers, and moves small batches together so that they form runs. If they
-// are not cached, the disk gets all requests at once. Nothing is verified.
+// One pass over each step removes the WAL's headers, verifies the batches and makes runs of them.
+// If they are not cached, the disk gets all requests at once.
 //
 // One thread; blocks on the disk. It must not outlive its arguments.
 #pragma once
@@ -9,34 +9,41 @@
 #include <span>
 #include <vector>
 
+#include "protocol/batch/run_writer.h"
+#include "storage/batch_rows.h"
 #include "storage/segments.h"
 
 namespace andyx::storage {
 
 class BatchLoader {
  public:
-  BatchLoader(Segments& segments, LogId log, std::span<const Place> places);
+  // `pieces` cover the batches, as in BatchCursor.
+  BatchLoader(Segments& segments, LogId log, std::span<const Place> pieces, batch::RunWriter& out);
 
-  // Sets `batch` to the one at the next place. After a failure, which Segments::read() can explain,
-  // it returns false for all remaining places.
-  bool next(SharedBytes& batch);
+  // Adds the first of `batches` to `out`, up to the end of a step, and returns how many. It stops
+  // before a batch that it cannot read, that is not intact, or that does not begin at the next
+  // offset. After returning 0, it expects the caller to examine that batch with Segments::read(),
+  // and to omit it from the next call.
+  std::size_t load(std::span<const PlacedBatch> batches, Offset next, bool may_begin_below);
 
  private:
-  bool read_next();
+  void read_next();
   bool read_cached(const MergedRead& merged);
+  std::uint8_t* join(const Place& place) const;
 
   Segments& segments_;
   const LogId log_;
+  batch::RunWriter& out_;
   const std::shared_ptr<rocksdb::FSRandomAccessFile> file_;
   std::shared_ptr<DirectReader> direct_;
   std::vector<MergedRead> reads_;
   std::span<const MergedRead> left_;
-  bool may_prefetch_ = true;
+  bool may_prefetch_ = false;
   std::int64_t waits_ = 0;
 
-  MergedRead current_;                  // with the places that next() has yet to return
-  SharedBytes buffer_;                  // Short reads share one.
-  std::size_t read_at_ = 0, used_ = 0;  // where the current read begins, and the last batch ends
+  MergedRead step_;               // has no places once all its batches have been passed
+  std::uint8_t* data_ = nullptr;  // the bytes of the step; null after a failure
+  bool has_rejected_ = false;     // the next batch, which must not be joined twice
 };
 
 }  // namespace andyx::storage

@@ -42,6 +42,10 @@ std::string encode_batch_row(std::span<const PlacedBatch> batches) {
 
 bool decode_batch_row(Offset last, std::string_view row, std::vector<PlacedBatch>& batches) {
   batches.clear();
+  return append_batch_row(last, row, batches);
+}
+
+bool append_batch_row(Offset last, std::string_view row, std::vector<PlacedBatch>& batches) {
   if (const auto place = decode_place(row)) {
     batches.push_back({last, *place});
     return true;
@@ -54,16 +58,20 @@ bool decode_batch_row(Offset last, std::string_view row, std::vector<PlacedBatch
       tag != kExtentTag)
     return false;
   row.remove_prefix(kExtentHeaderBytes);
-  batches.reserve(row.size() / kExtentEntryBytes);
-  std::uint32_t offsets = 0;
-  for (; unpack(row.substr(0, kExtentEntryBytes), place.size, place.head_check, offsets);
-       row.remove_prefix(kExtentEntryBytes)) {
-    if (!batches.empty()) place.at = position_after(batches.back().place, place.size);
+  if (row.empty() || row.size() % kExtentEntryBytes != 0) return false;
+  const std::size_t first = batches.size();
+  batches.resize(first + (row.size() / kExtentEntryBytes));
+  for (std::size_t index = first; index < batches.size(); ++index) {
+    std::uint32_t size = 0, offsets = 0;
+    unpack({row.data() + ((index - first) * kExtentEntryBytes), kExtentEntryBytes}, size,
+           place.head_check, offsets);
+    if (index > first) place.at = position_after(place, size);
+    place.size = size;
     batch.last += offsets;
-    batches.push_back(batch);
+    batches[index] = batch;
   }
-  if (!row.empty() || batch.last != last) batches.clear();
-  return !batches.empty();
+  if (batch.last != last) batches.resize(first);
+  return batch.last == last;
 }
 
 }  // namespace andyx::storage

@@ -34,5 +34,7 @@ std::string encode_batch_row(std::span<const PlacedBatch> batches);
 // Replaces `batches` with those of the row whose key ends in `last`. Returns false if the row has
 // no places, because it is a batch of format 2.
 bool decode_batch_row(Offset last, std::string_view row, std::vector<PlacedBatch>& batches);
+// Does the same, but keeps the earlier elements of `batches`.
+bool append_batch_row(Offset last, std::string_view row, std::vector<PlacedBatch>& batches);
 
 }  // namespace andyx::storage

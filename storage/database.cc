@@ -16,6 +16,7 @@
 #include "storage/dead_generation_filter.h"
 #include "storage/files/twin_rows.h"
 #include "storage/rocksdb_error.h"
+#include "storage/row_codec.h"
 
 namespace andyx::storage {
 namespace {
@@ -25,8 +26,11 @@ constexpr std::size_t kComparedTables = 24;
 class Listener final : public rocksdb::EventListener {
  public:
   Listener(DatabaseEvents events, std::atomic<bool>& tables_changed,
-           std::shared_ptr<rocksdb::Cache> cache)
-      : events_(std::move(events)), tables_changed_(tables_changed), cache_(std::move(cache)) {}
+           std::shared_ptr<rocksdb::Cache> cache, IteratorPool& iterators)
+      : events_(std::move(events)),
+        tables_changed_(tables_changed),
+        cache_(std::move(cache)),
+        iterators_(iterators) {}
 
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
     // A compaction without room: the tables stay as they are, and it is tried again.
@@ -43,9 +47,14 @@ class Listener final : public rocksdb::EventListener {
     if (!error.ok()) events_.failed(error.ToString());
   }
   void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo&) override {
+    iterators_.clear();
     drop_stale_blocks(*db);
     tables_changed_ = true;
     events_.flushed();
+  }
+  void OnCompactionCompleted(rocksdb::DB* /*db*/,
+                             const rocksdb::CompactionJobInfo& /*job*/) override {
+    iterators_.clear();
   }
   void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo&) override {
     tables_changed_ = true;
@@ -66,6 +75,7 @@ class Listener final : public rocksdb::EventListener {
   DatabaseEvents events_;
   std::atomic<bool>& tables_changed_;
   const std::shared_ptr<rocksdb::Cache> cache_;
+  IteratorPool& iterators_;
   std::atomic<std::uint64_t> table_bytes_{0};  // when they were last added up
 };
 
@@ -133,8 +143,8 @@ Result<std::unique_ptr<Database>> Database::open(std::shared_ptr<rocksdb::FileSy
   database->uses_all_levels_ = database->has_format(Format::kLogIndex);
   database->cache_ = rocksdb::NewLRUCache(options.cache_bytes);
   database->filter_ = std::make_shared<DeadGenerationFilter>();
-  const auto listener =
-      std::make_shared<Listener>(std::move(events), database->tables_changed_, database->cache_);
+  const auto listener = std::make_shared<Listener>(std::move(events), database->tables_changed_,
+                                                   database->cache_, database->iterators_);
   rocksdb::Status status;
   for (bool again = true; again;) {
     status = open_database(database->db_, database_options(options, database->env_.get(), listener),
@@ -164,6 +174,7 @@ Status Database::check_tables() {
 
 Status Database::close() {
   if (!db_) return {};
+  iterators_.clear();
   for (rocksdb::ColumnFamilyHandle* handle : families_) {
     db_->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
   }
@@ -216,67 +227,11 @@ Result<batch::Header> check_batch(const BatchKey& key, const std::optional<Place
   return header;
 }
 
-Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t read_ahead_bytes,
-                           const BatchVisit& visit, Damage* damage, const Fits& fits) {
-  const std::string upper = end_of_rows(run.generation, log);
-  const rocksdb::Slice upper_slice(upper);
-  rocksdb::ReadOptions options = read_options(Caching::kOn);
-  options.iterate_upper_bound = &upper_slice;
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, family(Family::kLog)));
-  std::optional<Offset> expected;
-  const auto damaged = [&](Offset first, Offset end, const std::string& what) -> Status {
-    if (damage != nullptr) *damage = {first, end};
-    return fail(ErrorCode::kCorrupt, "log " + std::to_string(log) + ", offsets " +
-                                         std::to_string(first) + " to " + std::to_string(end - 1) +
-                                         ", generation " + std::to_string(run.generation) + ": " +
-                                         what);
-  };
-  it->Seek(encode_key({run.generation, log, from}));
-  BatchCursor cursor(*it, *segments_, from, run.end, read_ahead_bytes);
-  // Where the batch of the present row begins, if its own head does not say it.
-  const auto begin_of_row = [&](const BatchKey& key) {
-    if (expected) return *expected;
-    if (const auto base = cursor.first_base_offset()) return std::max(run.first, *base);
-    it->Seek(encode_key(key));
-    if (it->Valid()) it->Prev();
-    const auto before = it->Valid() ? decode_batch_key(it->key().ToStringView()) : std::nullopt;
-    const bool same = before && before->generation == run.generation && before->log == log;
-    return same ? std::max(run.first, before->last_offset + 1) : run.first;
-  };
-  for (Result<SharedBytes> bytes; cursor.next();) {
-    const BatchKey key{run.generation, log, cursor.last_offset()};
-    const auto place = cursor.place();
-    if (fits && !fits(cursor.size())) return {};
-    cursor.read(log, bytes);
-    auto header = check_batch(key, place, bytes);
-    if (bytes && !header && place) {  // the cache may have missed a direct write
-      segments_->forget_cached(place->file);
-      bytes = segments_->read(*place);
-      header = check_batch(key, place, bytes);
-    }
-    if (!bytes && bytes.error().code != ErrorCode::kCorrupt) return std::unexpected(bytes.error());
-    if (!header) return damaged(begin_of_row(key), key.last_offset + 1, header.error().message);
-    if (expected ? header->base_offset != *expected : header->base_offset > from)
-      return damaged(expected.value_or(from), header->base_offset,
-                     "their index entries are missing");
-    expected = header->end_offset();
-    if (!visit(key, *bytes)) return {};
-  }
-  if (files::mended(*files_, it->status())) {
-    return visit_run(log, run, expected.value_or(from), read_ahead_bytes, visit, damage, fits);
-  }
-  const Offset next = expected.value_or(from);
-  if (it->status().IsCorruption()) {
-    // It may have been memory; and the second copy may have been damaged for a moment only.
-    if (!files_->mend(true, it->status().ToString()).empty() || reads(log, run, next))
-      return visit_run(log, run, next, read_ahead_bytes, visit, damage, fits);
-    return damaged(next, readable_from(log, run, next), it->status().ToString());
-  }
-  if (!it->status().ok()) {
-    return rocksdb_error(it->status(), "read log " + std::to_string(log));
-  }
-  if (next >= run.end) return {};
-  return damaged(next, run.end, "their index entries are missing");
+IteratorPool::Lease Database::iterator(Family which, std::string_view first,
+                                       std::string_view end) const {
+  // Each generation has its own table of batch rows.
+  const Generation region = which == Family::kLog ? get_big<Generation>(first, 0) : 0;
+  return iterators_.take(*db_, read_options(Caching::kOn), {family(which), region}, end);
 }
 
 bool Database::reads(LogId log, const Run& run, Offset from) const {
@@ -418,8 +373,13 @@ Status Database::visit_rows_from(Family which, std::string_view first, const Row
   const rocksdb::Slice end_slice(end);
   rocksdb::ReadOptions options = read_options(caching);
   if (!end.empty()) options.iterate_upper_bound = &end_slice;
-  const auto status =
-      files::visit_rows(*db_, family(which), *files_, options, std::max(prefix, first), visit);
+  first = std::max(prefix, first);
+  const bool reuses_iterator =
+      caching == Caching::kOn && !end.empty() && (which == Family::kLog || which == Family::kIndex);
+  const auto open = [&] { return iterator(which, first, end); };
+  const auto status = reuses_iterator
+                          ? files::visit_rows(*files_, open, first, visit)
+                          : files::visit_rows(*db_, family(which), *files_, options, first, visit);
   if (!status.ok()) return rocksdb_error(status, "read rows");
   return {};
 }
@@ -454,8 +414,10 @@ Status Database::delete_log_files(std::span<const LogFile> files) {
   std::vector<rocksdb::RangePtr> ranges;
   for (std::size_t i = 0; i < slices.size(); i += 2)
     ranges.emplace_back(&slices[i], &slices[i + 1]);
+  iterators_.clear();  // so that the files are deleted immediately, unless they are being read
   const auto status =
       rocksdb::DeleteFilesInRanges(db_.get(), family(Family::kLog), ranges.data(), ranges.size());
+  iterators_.clear();
   if (!status.ok()) return rocksdb_error(status, "delete log files");
   return {};
 }
@@ -472,6 +434,7 @@ Status Database::merge_log_files(std::span<const LogFile> files,
   // MANIFEST may already name it. The shard must then stop without deleting anything.
   db_->DisableFileDeletions().PermitUncheckedError();
   const auto status = db_->CompactFiles(options, family(Family::kLog), names, 1);
+  iterators_.clear();
   if (status.IsIOError() && !names_table(status)) return rocksdb_error(status, "merge tables");
   enable_file_deletions(*db_);
   if (status.ok()) return {};

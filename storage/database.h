@@ -19,7 +19,9 @@
 #include "protocol/base/error.h"
 #include "protocol/base/shared_bytes.h"
 #include "protocol/batch/batch_reader.h"
+#include "protocol/batch/run_writer.h"
 #include "storage/files/twin_files.h"
+#include "storage/iterator_pool.h"
 #include "storage/keys.h"
 #include "storage/segments.h"
 
@@ -79,18 +81,21 @@ class Database {
   Status flush_all();                   // and waits
   std::uint32_t unflushed_memtables();  // sealed, of the family that has most
 
-  // Calls `visit` with each batch of `run` from the one that holds `from` on, until it answers
-  // false. Each is checked (checksum, contiguity) before. kCorrupt when one is damaged or missing:
-  // `damage` says which offsets that costs, [from, to). `fits`: asked with the size of a batch
-  // before it is visited; false ends it as well. Batches are read together, up to
-  // `read_ahead_bytes`.
-  using Fits = std::function<bool(std::size_t size_bytes)>;
-  using BatchVisit = std::function<bool(const BatchKey& key, const SharedBytes& batch)>;
   struct Damage {
     Offset from = 0, to = 0;
   };
+  // Adds the batches of `run` to `out`, from the one that holds `next` on, and moves `next` past
+  // them. It stops before a batch with which `out` would exceed `max_bytes`, unless `out` is empty,
+  // and before a later first batch that begins below `next`. Each batch is checked (checksum,
+  // contiguity) before. Returns kCorrupt when it reaches one that is corrupt or missing; `damage`
+  // then has the offsets that this costs.
+  Status read_run(LogId log, const Run& run, Offset& next, std::size_t max_bytes,
+                  batch::RunWriter& out, Damage& damage);
+  // Works like read_run(), but calls `visit` with each batch until it returns false. Batches are
+  // read together, up to `read_ahead_bytes`.
+  using BatchVisit = std::function<bool(const BatchKey& key, const SharedBytes& batch)>;
   Status visit_run(LogId log, const Run& run, Offset from, std::size_t read_ahead_bytes,
-                   const BatchVisit& visit, Damage* damage = nullptr, const Fits& fits = nullptr);
+                   const BatchVisit& visit, Damage& damage);
   // Calls `visit` with every batch from the first of `generation` on, in the order of the keys,
   // until it says false. Nothing is checked. `place`: none where it lies in its row. `batch`: what
   // reading it gave.
@@ -162,6 +167,10 @@ class Database {
   static std::shared_ptr<files::TwinFiles> twin_files_of(std::shared_ptr<rocksdb::FileSystem> fs,
                                                          const DatabaseOptions& options);
 
+  // Returns a reused iterator for a read of the rows from `first` to `end`.
+  IteratorPool::Lease iterator(Family family, std::string_view first, std::string_view end) const;
+  class RunReader;
+
   // Whether a row of `run` from `from` on can be read, or there is none.
   bool reads(LogId log, const Run& run, Offset from) const;
   // The rows at `from` are damaged in both copies: the first offset behind them.
@@ -176,6 +185,7 @@ class Database {
   std::shared_ptr<rocksdb::Cache> cache_;
   std::shared_ptr<DeadGenerationFilter> filter_;
   std::shared_ptr<Segments> segments_;
+  mutable IteratorPool iterators_;
   std::unique_ptr<rocksdb::Env> env_;  // outlives db_
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> families_;

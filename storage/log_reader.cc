@@ -104,9 +104,18 @@ Result<LogLayout> LogReader::layout(LogId log, Offset from, Offset to, std::uint
   }
 }
 
+// Returns false if the error has another cause than corruption.
+bool LogReader::note_damage(LogId log, std::uint64_t version, const Run& run,
+                            Database::Damage damage) {
+  return damage.from < damage.to &&
+         note_lost(version, {.log = log,
+                             .from = damage.from,
+                             .to = damage.to,
+                             .append_time_us = run.first_append_time_us});
+}
+
 Status LogReader::visit_whole(LogId log, std::uint64_t version, const Run& run, Offset from,
-                              std::size_t read_ahead_bytes, const Database::BatchVisit& visit,
-                              const Database::Fits& fits) {
+                              std::size_t read_ahead_bytes, const Database::BatchVisit& visit) {
   from = std::max(from, run.first);
   bool stopped = false;
   while (from < run.end && !stopped) {
@@ -125,29 +134,22 @@ Status LogReader::visit_whole(LogId log, std::uint64_t version, const Run& run, 
           stopped = !visit(key, batch);
           return !stopped;
         },
-        &damage,
-        [&](std::size_t size_bytes) {
-          stopped = fits && !fits(size_bytes);
-          return !stopped;
-        });
+        damage);
     if (read) {
       if (!stopped) from = whole.end;
       continue;
     }
-    const LostStretch stretch{.log = log,
-                              .from = damage.from,
-                              .to = damage.to,
-                              .append_time_us = run.first_append_time_us};
-    if (damage.from >= damage.to || !note_lost(version, stretch)) return read;
+    if (!note_damage(log, version, run, damage)) return read;
     from = damage.to;  // also where the log's start has passed it, so that it is not lost
   }
   return {};
 }
 
-Result<batch::Runs> LogReader::read(LogId log, Offset from, std::size_t max_bytes) {
+Result<batch::Runs> LogReader::read(LogId log, Offset from, std::size_t max_bytes,
+                                    batch::Form form) {
   for (int attempt = 0;; ++attempt) {
     std::uint64_t version = table_.version(log);
-    auto batches = read_once(log, from, max_bytes, version);
+    auto batches = read_once(log, from, max_bytes, form, version);
     if (batches || batches.error().code != ErrorCode::kCorrupt) return batches;
     const bool start_passed = from < table_.snapshot(log).start;
     if (!start_passed && !moved_since(log, version)) return batches;
@@ -156,40 +158,34 @@ Result<batch::Runs> LogReader::read(LogId log, Offset from, std::size_t max_byte
 }
 
 Result<batch::Runs> LogReader::read_once(LogId log, Offset from, std::size_t max_bytes,
-                                         std::uint64_t& version) {
+                                         batch::Form form, std::uint64_t& version) {
   auto where = layout(log, from, kNoOffset, max_bytes);
   if (!where) return std::unexpected(where.error());
   version = where->version;
-  batch::Runs out;
-  std::size_t bytes = 0;
+  batch::RunWriter writer(form);
   const Offset first = from;
-  bool full = false;
   Offset first_run_end = 0;
-  for (const Run& run : where->runs) {
-    if (full || from >= where->end || run.first > from) break;
-    const std::size_t wanted = max_bytes - std::min(bytes, max_bytes);
-    const Status read = visit_whole(
-        log, version, run, from, wanted,
-        [&](const BatchKey& key, const SharedBytes& batch) {
-          const Offset base = batch::base_offset_of(batch);
-          // Stop if something is lost in between, or if a replacement that is being written has
-          // merged this batch with ones that were already read.
-          full = base > from || (base < from && !out.empty());
-          if (full) return false;
-          out.push_back(batch);
-          bytes += batch.size();
-          from = key.last_offset + 1;
-          full = bytes >= max_bytes;
-          return !full;
-        },
-        [&](std::size_t size_bytes) {
-          full = !out.empty() && bytes + size_bytes > max_bytes;
-          return !full;
-        });
-    if (!read) return std::unexpected(read.error());
-    if (first_run_end == 0 && !out.empty()) first_run_end = from;
+  for (Run run : where->runs) {
+    if (from >= where->end || run.first > from ||
+        writer.stored_bytes() >= std::max<std::size_t>(max_bytes, 1))
+      break;
+    if (run.end <= from) continue;
+    const Offset run_end = run.end;
+    if (const auto lost = table_.next_lost(log, from)) run.end = std::min(run.end, lost->from);
+    if (run.end <= from) break;
+    Database::Damage damage;
+    const Status read = database_.read_run(log, run, from, max_bytes, writer, damage);
+    if (first_run_end == 0 && from > first) first_run_end = from;
+    if (!read) {
+      if (!note_damage(log, version, run, damage)) return std::unexpected(read.error());
+      // The lost range is extended to the next intact batch, at which the caller can continue.
+      ANDYX_TRY(visit_whole(log, version, run, damage.to, 0,
+                            [](const BatchKey&, const SharedBytes&) { return false; }));
+    }
+    if (from < run_end) break;
   }
-  if (where->is_growing) followed_bytes_ += bytes;
+  if (where->is_growing) followed_bytes_ += writer.stored_bytes();
+  batch::Runs out = writer.take();
   // Each run is read as it was at one moment. Between two, the log may have been cut and gone on.
   if (from > first_run_end && table_.rewritten_since(log, version)) out.drop_from(first_run_end);
   if (!out.empty() || from >= where->end) return out;

@@ -30,7 +30,8 @@ class LogReader {
 
   LogReader(Database& database, LogTable& table) : database_(database), table_(table) {}
 
-  Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes);
+  Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes,
+                           batch::Form form = batch::Form::kStored);
   // Returns how much read() has taken from logs that are still being written.
   std::uint64_t followed_bytes() const { return followed_bytes_; }
 
@@ -40,8 +41,7 @@ class LogReader {
   // Calls `visit` with the whole batches of a run of that layout from the one that holds `from` on,
   // until it says false. kCorrupt: the batches have moved since; ask for the layout again.
   Status visit_whole(LogId log, std::uint64_t version, const Run& run, Offset from,
-                     std::size_t read_ahead_bytes, const Database::BatchVisit& visit,
-                     const Database::Fits& fits = nullptr);
+                     std::size_t read_ahead_bytes, const Database::BatchVisit& visit);
   // The version by which to visit a row of the index that was read earlier. None: the row has
   // changed since, or is gone.
   std::optional<std::uint64_t> version_of(const RunRow& row) const;
@@ -54,8 +54,9 @@ class LogReader {
 
  private:
   Result<LogLayout> load_layout(LogId log, Offset from, Offset to, std::uint64_t max_bytes);
-  Result<batch::Runs> read_once(LogId log, Offset from, std::size_t max_bytes,
+  Result<batch::Runs> read_once(LogId log, Offset from, std::size_t max_bytes, batch::Form form,
                                 std::uint64_t& version);
+  bool note_damage(LogId log, std::uint64_t version, const Run& run, Database::Damage damage);
   std::vector<LostStretch> uncovered(LogId log, const LogLayout& layout, Offset from) const;
   // Whether the layout is another one by now: what was not found may have moved.
   bool moved_since(LogId log, std::uint64_t version) const;

@@ -25,7 +25,12 @@ class RocksdbShard final : public StorageShard {
   ~RocksdbShard() override { (void)close(); }
 
   Status submit(WriteGroup group, WriteObserver& observer) override;
-  Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes) override;
+  Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes) override {
+    return read_for_client(log, from, max_bytes, batch::Form::kStored);
+  }
+  Result<batch::Runs> read_packed(LogId log, Offset from, std::size_t max_bytes) override {
+    return read_for_client(log, from, max_bytes, batch::Form::kPacked);
+  }
   Result<batch::Runs> read_in_background(LogId log, Offset from, std::size_t max_bytes) override;
   Result<std::vector<SharedBytes>> read_lost(LogId log, Offset from,
                                              std::size_t max_bytes) override;
@@ -59,6 +64,8 @@ class RocksdbShard final : public StorageShard {
   Status close() override;
 
  private:
+  Result<batch::Runs> read_for_client(LogId log, Offset from, std::size_t max_bytes,
+                                      batch::Form form);
   // Held by every call that touches RocksDB, so that close() waits for them.
   Result<std::shared_lock<std::shared_mutex>> use() const;
   Result<std::shared_lock<std::shared_mutex>> use_to_read() const;
@@ -107,12 +114,13 @@ Status RocksdbShard::submit(WriteGroup group, WriteObserver& observer) {
   return core_->writer().submit(std::move(*queued));
 }
 
-Result<batch::Runs> RocksdbShard::read(LogId log, Offset from, std::size_t max_bytes) {
+Result<batch::Runs> RocksdbShard::read_for_client(LogId log, Offset from, std::size_t max_bytes,
+                                                  batch::Form form) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
   const HangWatch::Scope watched(core_->guard().reads());
   LogReader reader(core_->database(), core_->table());
-  auto batches = reader.read(log, from, max_bytes);
+  auto batches = reader.read(log, from, max_bytes, form);
   if (reader.followed_bytes() != 0) core_->database().segments().followed(reader.followed_bytes());
   return batches;
 }

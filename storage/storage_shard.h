@@ -197,7 +197,11 @@ class StorageShard {
   // never returned: it is lost from then on. kOffsetOutOfRange (before start or after end). While
   // batches are moved it may give fewer, or kOverloaded. Blocks on the disk: not on a loop.
   virtual Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes) = 0;
-  // Does the same for work that no client waits for. It is no reason to cache later writes.
+  // Does the same in batch::Form::kPacked.
+  virtual Result<batch::Runs> read_packed(LogId log, Offset from, std::size_t max_bytes) {
+    return read(log, from, max_bytes);
+  }
+  // Works like read(), for work that no client waits for. It is no reason to cache later writes.
   virtual Result<batch::Runs> read_in_background(LogId log, Offset from, std::size_t max_bytes) {
     return read(log, from, max_bytes);
   }

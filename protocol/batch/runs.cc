@@ -1,59 +1,12 @@
 #include "protocol/batch/runs.h"
 
 #include <algorithm>
-#include <bit>
 #include <utility>
+
+#include "protocol/batch/batch_outline.h"
 
 namespace andyx::batch {
 namespace {
-
-// What a run needs to know of one batch.
-struct BatchOutline {
-  Offset base_offset, end_offset;
-  std::uint32_t bytes, stored_bytes, records;
-  std::uint8_t traits;
-};
-
-BatchOutline outline_stored(const std::uint8_t* in) {
-  const auto base_offset = load<Offset>(in + at::kBaseOffset);
-  const auto bytes = load<std::uint32_t>(in + at::kSize),
-             count = load<std::uint32_t>(in + at::kCount);
-  const std::uint32_t records =
-      (in[at::kFlags] & kFlagLost) != 0 ? 0 : count - load<std::uint32_t>(in + at::kRemoved);
-  const auto bit = [](Trait trait, bool is_set) { return is_set ? std::to_underlying(trait) : 0U; };
-  return {base_offset,
-          base_offset + count,
-          bytes,
-          bytes,
-          records,
-          static_cast<std::uint8_t>(
-              bit(Trait::kNotNative, in[at::kVersion] != kVersion) |
-              bit(Trait::kNotKafka, Kind{in[at::kKind]} != Kind::kKafka) |
-              bit(Trait::kTransactional, (in[at::kFlags] & kFlagTransactional) != 0) |
-              bit(Trait::kDelayed, (in[at::kFlags] & kFlagDeliverAt) != 0) |
-              bit(Trait::kIncomplete, records != count))};
-}
-
-// A packed batch has a record for each of its offsets.
-BatchOutline outline_packed(const std::uint8_t* in) {
-  constexpr std::uint32_t kPackedLengthAt = 8, kPackedLengthEnd = 12, kPackedRecordsAt = 57;
-  const Offset base_offset = std::byteswap(load<Offset>(in));
-  const std::uint32_t bytes =
-      kPackedLengthEnd + std::byteswap(load<std::uint32_t>(in + kPackedLengthAt));
-  const std::uint32_t records = std::byteswap(load<std::uint32_t>(in + kPackedRecordsAt));
-  return {base_offset, base_offset + records,
-          bytes,       bytes + std::uint32_t{Run::kPackedSavingBytes},
-          records,     std::to_underlying(Trait::kNotNative)};
-}
-
-void add_outline(Run& run, const BatchOutline& batch) {
-  if (run.batches++ == 0) run.base_offset = batch.base_offset;
-  run.end_offset = batch.end_offset;
-  run.records += batch.records;
-  run.last_bytes = batch.stored_bytes;
-  run.largest_bytes = std::max(run.largest_bytes, batch.stored_bytes);
-  run.traits |= batch.traits;
-}
 
 // Returns the batches that end above `from`, for as long as `takes` returns true for them.
 Run take_batches(const Run& whole, Offset from, auto takes) {

@@ -34,6 +34,14 @@ enum class Trait : std::uint8_t {
   kDelayed = 16,    // It has delivery times.
 };
 
+// The form in which a reader wants its batches.
+enum class Form : std::uint8_t {
+  kStored,
+  // Kafka batches may be packed, which means that they are ready for a Fetch response. Those with
+  // transactions, delays or removed records never are.
+  kPacked,
+};
+
 class BatchIterator;
 
 struct Run {
@@ -46,7 +54,7 @@ struct Run {
   std::uint32_t batches = 0, records = 0;
   std::uint32_t last_bytes = 0, largest_bytes = 0;  // of its batches, as they are stored
   std::uint8_t traits = 0;
-  // The bytes are what a Kafka consumer gets (see pack_for_fetch()), and cannot be iterated.
+  // The bytes are what a Kafka consumer gets (see Form), and cannot be iterated.
   bool is_packed = false;
 
   bool has(Trait trait) const { return (traits & static_cast<std::uint8_t>(trait)) != 0; }

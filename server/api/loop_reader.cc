@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
+#include <span>
 #include <utility>
 
 #include "server/broker/assembly/routing.h"
@@ -59,7 +61,18 @@ LongPoll::Report& LongPoll::LoopReader::report_on(const Target& target) {
 
 void LongPoll::LoopReader::read_all() {
   reports_.reserve(targets_.size());
-  for (std::uint32_t index = 0; index < targets_.size(); ++index) read(index);
+  // The last response has displaced the partitions from the CPU's cache. Their misses overlap if
+  // several are looked up before any is used.
+  constexpr std::size_t kPrefetchedPartitions = 16;
+  for (std::uint32_t index = 0; index < targets_.size(); ++index) {
+    const bool starts_group = index % kPrefetchedPartitions == 0;
+    for (const Target& later : std::span(targets_).subspan(index) |
+                                   std::views::take(starts_group ? kPrefetchedPartitions : 0)) {
+      if (const Partition* const partition = broker_of(loop_).find_copy(later.id))
+        partition->prefetch_for_fetch();
+    }
+    read(index);
+  }
   send_reports();
 }
 
@@ -174,7 +187,8 @@ void LongPoll::LoopReader::read(std::uint32_t index) {
   } else if (target.offset < end) {
     LogRun run;
     if (room > 0 || !has_read_)
-      run = partition->reader().cached_stored(target.offset, room, isolation_);
+      run =
+          partition->reader().cached_stored(target.offset, room, isolation_, batch::Form::kPacked);
     if (!run.batches.empty()) {
       has_read_ = true;
       ++loop_.counters().cached_reads;

@@ -25,14 +25,14 @@ inline rocksdb::Status get_row(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* fam
   return mended(files, status) ? db.Get(rocksdb::ReadOptions(), family, slice, &value) : status;
 }
 
-// Each row from the key `first` on, in order, until `visit` answers false.
+// Each row from the key `first` on, in order, until `visit` answers false. `open` returns an object
+// that owns an iterator, and is called again after a repair.
 using VisitRow = std::function<bool(std::string_view key, std::string_view row)>;
-inline rocksdb::Status visit_rows(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family,
-                                  TwinFiles& files, const rocksdb::ReadOptions& options,
-                                  std::string_view first, const VisitRow& visit) {
+rocksdb::Status visit_rows(TwinFiles& files, const auto& open, std::string_view first,
+                           const VisitRow& visit) {
   std::string next(first);
   while (true) {
-    const std::unique_ptr<rocksdb::Iterator> it(db.NewIterator(options, family));
+    const auto it = open();
     for (it->Seek(next); it->Valid(); it->Next()) {
       next.assign(it->key().data(), it->key().size());
       next.push_back('\0');  // the least key behind it
@@ -40,6 +40,15 @@ inline rocksdb::Status visit_rows(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* 
     }
     if (!mended(files, it->status())) return it->status();
   }
+}
+
+inline rocksdb::Status visit_rows(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family,
+                                  TwinFiles& files, const rocksdb::ReadOptions& options,
+                                  std::string_view first, const VisitRow& visit) {
+  const auto open = [&] {
+    return std::unique_ptr<rocksdb::Iterator>(db.NewIterator(options, family));
+  };
+  return visit_rows(files, open, first, visit);
 }
 
 }  // namespace andyx::files

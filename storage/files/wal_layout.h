@@ -36,16 +36,14 @@ constexpr std::uint64_t record_end(std::uint64_t record, std::uint64_t size) {
 }
 
 // `bytes`: those of the file from `begin` on, all in one record, none before its first payload
-// byte. Moves the record's own bytes together, without the heads; how many they are. They then
-// begin `shift` bytes before `bytes`.
-inline std::size_t strip_heads(char* bytes, std::size_t size, std::uint64_t begin,
-                               std::size_t shift = 0) {
+// byte. Moves the record's own bytes together, without the heads; how many they are.
+inline std::size_t strip_heads(char* bytes, std::size_t size, std::uint64_t begin) {
   std::size_t from = 0, to = 0;
   while (from < size) {
     const std::uint64_t in_block = (begin + from) % kBlockBytes;
     std::size_t piece = static_cast<std::size_t>(kBlockBytes - in_block);
     if (piece > size - from) piece = size - from;
-    if (to != from + shift) std::memmove(bytes - shift + to, bytes + from, piece);
+    if (to != from) std::memmove(bytes + to, bytes + from, piece);
     to += piece;
     from += piece + kHeadBytes;
   }

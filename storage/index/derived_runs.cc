@@ -20,7 +20,7 @@ Result<RunList> runs_of_batches(Database& database, LogId log, Generation genera
           extend_runs(runs, generation, info_of(*batch::read_header(batch.span())));
           return true;
         },
-        &damage);
+        damage);
     if (read) return runs;
     if (damage.to <= damage.from) return std::unexpected(read.error());
     from = damage.to;

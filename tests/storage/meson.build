@@ -44,6 +44,7 @@ storage_tests = executable('storage_tests',
     'read_plan_test.cc',
     'recovery_test.cc',
     'replacement_test.cc',
+    'run_reader_test.cc',
     'segments_test.cc',
     'sort_plan_test.cc',
     'sorting_test.cc',
@@ -64,7 +65,7 @@ storage_parts = {
   'storage-files': '*tests/storage/files/*',
   'storage-damage': '*/damage_test.cc',
   'storage-power': '*/power_failure_test.cc,*/replacement_test.cc',
-  'storage-sorting': '*/copier_test.cc,*/sorting_test.cc',
+  'storage-sorting': '*/copier_test.cc,*/run_reader_test.cc,*/sorting_test.cc',
   'storage-growth': '*/erasure_test.cc,*/growth_test.cc,*/log_index_test.cc',
 }
 storage_part_files = []

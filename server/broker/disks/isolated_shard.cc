@@ -279,6 +279,10 @@ Result<batch::Runs> IsolatedShard::read(LogId log, Offset from, std::size_t max_
   return read_log(&StorageShard::read, log, from, max_bytes);
 }
 
+Result<batch::Runs> IsolatedShard::read_packed(LogId log, Offset from, std::size_t max_bytes) {
+  return read_log(&StorageShard::read_packed, log, from, max_bytes);
+}
+
 Result<batch::Runs> IsolatedShard::read_in_background(LogId log, Offset from,
                                                       std::size_t max_bytes) {
   return read_log(&StorageShard::read_in_background, log, from, max_bytes);

@@ -56,6 +56,9 @@ class RoutingShard final : public storage::StorageShard {
   Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes) override {
     return on_disk_of(log, Intent::kRead, &StorageShard::read, log, from, max_bytes);
   }
+  Result<batch::Runs> read_packed(LogId log, Offset from, std::size_t max_bytes) override {
+    return on_disk_of(log, Intent::kRead, &StorageShard::read_packed, log, from, max_bytes);
+  }
   Result<batch::Runs> read_in_background(LogId log, Offset from, std::size_t max_bytes) override {
     return on_disk_of(log, Intent::kRead, &StorageShard::read_in_background, log, from, max_bytes);
   }

@@ -66,11 +66,11 @@ void PartitionReader::fail_parked(const Error& reason) {
 
 // ---- Memory ----
 
-LogRun PartitionReader::cached_stored(Offset offset, std::size_t max_bytes,
-                                      Isolation isolation) const {
+LogRun PartitionReader::cached_stored(Offset offset, std::size_t max_bytes, Isolation isolation,
+                                      batch::Form form) const {
   if (isolation == Isolation::kReadUncommitted)
-    return {.batches = cache_.run(offset, core_.committed_offset(), max_bytes)};
-  LogRun run{.batches = cache_.run(offset, core_.stable_offset(), max_bytes)};
+    return {.batches = cache_.run(offset, core_.committed_offset(), max_bytes, form)};
+  LogRun run{.batches = cache_.run(offset, core_.stable_offset(), max_bytes, form)};
   if (!run.batches.has(batch::Trait::kTransactional)) return run;
   const auto aborted = partition_.aborts().cached(offset, run.batches.end_offset());
   if (!aborted) return {};
@@ -353,12 +353,12 @@ Result<LogRun> PartitionReader::read_run(LogRead& read) const {
   storage::StorageShard& shard = *loop_.node().shard;
   // Without the division, most of a well compressed read would be dropped and read again.
   const std::size_t stored_bytes = std::max<std::size_t>(read.max_bytes / read.expansion, 1);
-  auto batches =
-      read.cached.empty() ? read.source->read(read.offset, stored_bytes) : batch::Runs(read.cached);
+  const bool may_pack = read.view == LogView::kFetched || read.view == LogView::kStable;
+  auto batches = !read.cached.empty() ? batch::Runs(read.cached)
+                 : may_pack           ? read.source->read_packed(read.offset, stored_bytes)
+                                      : read.source->read(read.offset, stored_bytes);
   if (!batches) return std::unexpected(std::move(batches.error()));
   LogRun run{.batches = std::move(*batches)};
-  if (read.view == LogView::kFetched || read.view == LogView::kStable)
-    batch::pack_for_fetch(run.batches);
   if (includes_unstable(read.view)) return run;
 
   run.batches.drop_from(read.stable);

@@ -108,7 +108,8 @@ class PartitionReader {
   // offset must be below the limit of the isolation level.
 
   // Returns at least one batch, or none if read_stored() has to be used.
-  LogRun cached_stored(Offset offset, std::size_t max_bytes, Isolation isolation) const;
+  LogRun cached_stored(Offset offset, std::size_t max_bytes, Isolation isolation,
+                       batch::Form form = batch::Form::kStored) const;
   // Reads from storage and ahead of the caller, and waits a moment for a repair if the first batch
   // is corrupt. Runs can be packed. Calls `done` on this loop, but never immediately.
   void read_stored(Offset offset, std::size_t max_bytes, Isolation isolation,

@@ -282,24 +282,6 @@ class FetchPieces {
   std::size_t begin_ = 0, end_ = 0, uncopied_bytes_ = 0;
 };
 
-void pack_run(Run& run) {
-  static_assert(Run::kPackedSavingBytes == kHeaderBytes - kKafkaPrefixBytes);
-  std::uint8_t* const bytes = run.bytes.mutable_data();
-  std::size_t to = 0;
-  Header header;
-  for (std::size_t from = 0; from < run.bytes.size(); from += header.size_bytes) {
-    header.main_epoch = load<MainEpoch>(bytes + from + at::kMainEpoch);
-    header.base_offset = load<Offset>(bytes + from + at::kBaseOffset);
-    header.size_bytes = load<std::uint32_t>(bytes + from + at::kSize);
-    const std::size_t body_bytes = header.size_bytes - kHeaderBytes;
-    write_kafka_prefix(bytes + to, header, body_bytes);
-    std::memmove(bytes + to + kKafkaPrefixBytes, bytes + from + kHeaderBytes, body_bytes);
-    to += kKafkaPrefixBytes + body_bytes;
-  }
-  run.bytes.assign(run.bytes, 0, to);
-  run.is_packed = true;
-}
-
 }  // namespace
 
 Result<std::vector<SharedBytes>> native_view(const SharedBytes& stored,
@@ -347,15 +329,6 @@ Result<std::vector<SharedBytes>> fetch_pieces(const Runs& stored) {
     for (const SharedBytes& one : run) ANDYX_TRY(pieces.add_batch(one));
   }
   return pieces.finish();
-}
-
-void pack_for_fetch(Runs& stored) {
-  for (Run& run : stored.runs()) {
-    if (!run.is_packed && run.batches > 1 && run.bytes.unique() && !run.has(Trait::kNotKafka) &&
-        !run.has(Trait::kTransactional) && !run.has(Trait::kIncomplete) &&
-        !run.has(Trait::kDelayed))
-      pack_run(run);
-  }
 }
 
 std::size_t kafka_view_bytes(const Header& header) {

@@ -53,12 +53,6 @@ Result<SharedBytes> kafka_view(ByteSpan stored);
 // fast enough for a loop if every batch is_kafka().
 Result<std::vector<SharedBytes>> fetch_pieces(const Runs& stored);
 
-// Turns runs of small Kafka batches into their kafka_view(), in place, so that fetch_pieces() need
-// not touch them. Call it on the thread that has just read them. It leaves a run as it is if its
-// buffer is shared, or if it has transactions, delays or removed records, for which a fetch needs
-// headers.
-void pack_for_fetch(Runs& stored);
-
 // Returns the size of a batch's kafka_view(): as an estimate for native records, and exactly
 // otherwise.
 std::size_t kafka_view_bytes(const Header& header);

@@ -73,8 +73,10 @@ class TailCache {
   const CachedBatch* find(Offset offset) const;
 
   // Returns the batches from the one that holds `offset`, as far as they end at or below `end` and
-  // fit into `max_bytes`. The first one may be larger.
-  batch::Runs run(Offset offset, Offset end, std::size_t max_bytes) const;
+  // fit into `max_bytes`. The first one may be larger. Only small batches are packed, because that
+  // copies them.
+  batch::Runs run(Offset offset, Offset end, std::size_t max_bytes,
+                  batch::Form form = batch::Form::kStored) const;
 
   // Keeps `view` with the batch `stored`, which starts at `base_offset`, and charges it to the
   // budget. Does nothing if that batch is no longer cached or already has a view, or if the two
@@ -87,7 +89,7 @@ class TailCache {
 
   bool empty() const { return index_.empty(); }
   std::size_t batches() const { return index_.size(); }
-  Offset first_offset() const { return empty() ? kNoOffset : index_.front()->batch.base_offset; }
+  Offset first_offset() const { return empty() ? kNoOffset : begin_; }
 
  private:
   // Returns batches() if no batch holds the offset.
@@ -98,6 +100,7 @@ class TailCache {
   void pop_newest();
   void release(TailCacheBudget::Entries::iterator entry);
 
+  Offset begin_ = 0, end_ = 0;  // of its batches, so that a miss touches none of them
   TailCacheBudget& budget_;
   std::deque<TailCacheBudget::Entries::iterator> index_;  // ascending offsets
 };

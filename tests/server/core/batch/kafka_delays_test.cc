@@ -1,6 +1,7 @@
 // The delivery times that follow a stored Kafka batch.
 #include <doctest/doctest.h>
 
+#include "protocol/batch/run_writer.h"
 #include "server/core/batch/batch_editor.h"
 #include "server/core/batch/gaps_and_markers.h"
 #include "server/core/batch/kafka_records.h"
@@ -58,15 +59,13 @@ TEST_CASE("kafka delays: native readers get the times, and Kafka consumers the o
     const SharedBytes stored = wrap(sent).bytes;
     CHECK(times_of(batch::native_view(stored)->front()) == Times{7'000, 0, 9'000, 8'000});
 
-    batch::Runs runs;
-    {
-      SharedBytes both = SharedBytes::copy_of(span_of(text_of(stored) + text_of(stored)));
-      batch::patch_server_fields(both.mutable_data() + stored.size(), 0, 4, 0);
-      runs.push_back(both.slice(0, stored.size()));
-      runs.push_back(both.slice(stored.size(), stored.size()));
-    }
-    batch::pack_for_fetch(runs);
-    const auto pieces = batch::fetch_pieces(runs);
+    SharedBytes both = SharedBytes::copy_of(span_of(text_of(stored) + text_of(stored)));
+    batch::patch_server_fields(both.mutable_data() + stored.size(), 0, 4, 0);
+    batch::RunWriter writer(batch::Form::kPacked);
+    writer.use(both);
+    writer.copy(both.data());
+    writer.copy(both.data() + stored.size());
+    const auto pieces = batch::fetch_pieces(writer.take());
     std::string fetched;
     for (const SharedBytes& piece : pieces.value()) fetched += text_of(piece);
     CHECK(fetched == sent + sample({.codec = codec, .base_offset = 4, .leader_epoch = 0}));

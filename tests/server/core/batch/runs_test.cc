@@ -4,8 +4,10 @@
 
 #include <random>
 
+#include "protocol/batch/run_writer.h"
 #include "server/core/batch/gaps_and_markers.h"
 #include "server/core/batch/views.h"
+#include "server/core/partition/tail_cache.h"
 #include "tests/seed.h"
 #include "tests/server/core/batch/kafka_samples.h"
 
@@ -14,14 +16,19 @@ namespace {
 
 using Batches = std::vector<SharedBytes>;
 
-batch::Runs in_one_buffer(std::span<const SharedBytes> batches) {
+// Works like a read from storage, where a few bytes separate the batches.
+batch::Runs in_one_buffer(std::span<const SharedBytes> batches, batch::Form form) {
+  const std::string separator(3, '-');
   std::string joined;
-  for (const SharedBytes& one : batches) joined += text_of(one);
-  const SharedBytes buffer = SharedBytes::copy_of(span_of(joined));
-  batch::Runs runs;
-  for (const SharedBytes& one : batches)
-    runs.push_back(buffer.slice(runs.stored_bytes(), one.size()));
-  return runs;
+  for (const SharedBytes& one : batches) joined += separator + std::string(text_of(one));
+  batch::RunWriter writer(form);
+  writer.use(SharedBytes::copy_of(span_of(joined)));
+  for (std::uint8_t* at = writer.room().data(); const SharedBytes& one : batches) {
+    at += separator.size();
+    one.size() < 4'000 ? writer.copy(at) : writer.keep(at);
+    at += one.size();
+  }
+  return writer.take();
 }
 
 void check_same(const batch::Runs& runs, const Batches& model) {
@@ -43,20 +50,38 @@ void check_same(const batch::Runs& runs, const Batches& model) {
   CHECK(runs.end_offset() == batch::end_offset_of(model.back()));
 }
 
-TEST_CASE("a run is packed only if no other reader shares its bytes") {
+TEST_CASE("small Kafka batches form one run, which a fetch sends as it is") {
   const Batches model{stored_kafka_batch({{}}), stored_kafka_batch({{}}, {.base_offset = 1})};
-  batch::Runs runs = in_one_buffer(model);
+  const batch::Runs stored = in_one_buffer(model, batch::Form::kStored);
+  REQUIRE(stored.runs().size() == 1);
+  CHECK(text_of(stored.back()) == text_of(model[1]));
+  const batch::Runs runs = in_one_buffer(model, batch::Form::kPacked);
   REQUIRE(runs.runs().size() == 1);
-  SharedBytes kept = runs.back();
-  batch::pack_for_fetch(runs);
-  CHECK(text_of(kept) == text_of(model[1]));
-  kept = {};
-  batch::pack_for_fetch(runs);
   const batch::Run& run = runs.runs().front();
   CHECK(batch::fetch_pieces(runs)->at(0).data() == run.bytes.data());
   CHECK(run.prefix(run.bytes.size() - 1).end_offset == 1);
   CHECK(run.prefix(1).batches == 0);
   check_same(runs, model);
+}
+
+TEST_CASE("the tail cache packs small Kafka batches, and shares all others") {
+  std::mt19937 random(printed_seed());
+  server::TailCacheBudget budget(64 << 20);
+  server::TailCache cache(budget);
+  Batches model;
+  for (Offset end = 0; end < 1'500; end = batch::end_offset_of(model.back())) {
+    const std::string value(random() % 100 == 0 ? 5'000 : random() % 2'000, 'v');
+    model.push_back(random() % 100 == 0 ? batch::make_gap(end, end + 1, 1, 0)
+                                        : stored_kafka_batch({{.value = value}}, {.base_offset = end}));
+    cache.append(end, 1, model.back());
+  }
+  const batch::Runs runs = cache.run(0, kNoOffset, SIZE_MAX, batch::Form::kPacked);
+  check_same(runs, model);
+  CHECK(runs.runs().size() < model.size() / 10);
+  for (const batch::Run& run : runs.runs()) {
+    if (!run.is_packed) CHECK(run.bytes.data() == model.at(run.base_offset).data());
+    CHECK(run.is_packed == (run.records > 0 && run.largest_bytes < 4'096));
+  }
 }
 
 TEST_CASE("runs are divided like a list of their batches, whether or not they are packed") {
@@ -73,8 +98,8 @@ TEST_CASE("runs are divided like a list of their batches, whether or not they ar
                                : stored_kafka_batch(messages, {.base_offset = end});
       end = batch::end_offset_of(model.emplace_back(one));
     }
-    runs.append(in_one_buffer(added));
-    if (random() % 2 == 0) batch::pack_for_fetch(runs);
+    runs.append(
+        in_one_buffer(added, random() % 2 == 0 ? batch::Form::kPacked : batch::Form::kStored));
     const Offset at = runs.base_offset() + (random() % (end - runs.base_offset() + 1));
     const auto is_below = [at](const SharedBytes& one) { return batch::end_offset_of(one) <= at; };
     const std::size_t max_bytes = random() % 2'000;

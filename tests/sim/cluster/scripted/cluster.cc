@@ -28,6 +28,9 @@ class RocksDbOnVirtualTime final : public ForwardingShard, private storage::Writ
                       [&observer, results = written.get()] { observer.on_written(results); });
     return {};
   }
+  Result<batch::Runs> read_packed(storage::LogId log, Offset from, std::size_t max_bytes) override {
+    return shard_->read_packed(log, from, max_bytes);
+  }
 
  private:
   storage::StorageShard& disk() const override { return *shard_; }
