@@ -67,4 +67,4 @@ def test_consumers_and_followers_need_no_allocation_for_each_batch(new_cluster: 
     }
     print(counted)
     # The counts include the node's timers, whose share grows on a busy machine.
-    assert max(counted.values()) < 0.3
+    assert max(counted.values()) < 0.2
