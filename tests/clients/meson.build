@@ -42,5 +42,5 @@ endif
 # The C++ client in the suite that every client passes: clients/conformance/run.
 executable('conformance_driver',
   files('conformance/driver.cc', 'conformance/formats.cc', 'conformance/values.cc'),
-  override_options: test_options,
+  override_options: sim_options,  # Some requests have 16 MB of JSON.
   dependencies: [clients_dep, json])

@@ -649,6 +649,8 @@ int run() {
 }  // namespace andyx::test::conformance
 
 int main() {
+  // Otherwise, each byte of a request costs two locked calls, and some requests have 16 MB.
+  std::ios::sync_with_stdio(false);
   try {
     return andyx::test::conformance::run();
   } catch (const std::exception& error) {  // a request that does not keep to the suite's words
