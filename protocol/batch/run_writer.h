@@ -1,5 +1,5 @@
 // Turns verified batches into runs, while they are in the CPU's cache. It moves each batch at most
-// once, into a buffer that nobody else writes, and gives it its form on the way. No batch needs an
+// once, into a buffer that has no other writer, and converts it while it does. No batch needs an
 // allocation or a change of a reference count.
 //
 // One thread.

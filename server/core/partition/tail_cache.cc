@@ -10,7 +10,7 @@
 namespace andyx::server {
 namespace {
 
-// Copying a smaller batch costs less than sending it as a piece of its own.
+// Copying a smaller batch costs less than sending it as a separate piece.
 constexpr std::size_t kMinSharedBytes = 4 * limits::kKiB;
 // The slab arena has no very large buffers.
 constexpr std::size_t kCopyBufferBytes = 512 * limits::kKiB;
