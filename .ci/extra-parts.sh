@@ -6,6 +6,10 @@ part_every_fault() {
   fault_test every-store-fault --every-kind --kafka --keys --transactions --store postgresql --kinds "$store_faults"
 }
 
+part_released_system() {
+  ANDYX_BUILD_DIR=$build ANDYX_REQUIRE_CLIENTS=1 step released-system-tests timeout 2400 tests/released/system_tests.py
+}
+
 part_soak() {
   ANDYX_BUILD_DIR=$build step soak timeout 600 tools/soak --short
 }

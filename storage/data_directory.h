@@ -10,10 +10,12 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "protocol/base/error.h"
 #include "protocol/base/shared_bytes.h"
+#include "storage/format.h"
 
 namespace rocksdb {
 class FSWritableFile;
@@ -28,10 +30,11 @@ namespace andyx::storage {
 // rows of the log family: the released version did not rewrite what it took over from version 2.
 // 5: Kafka batches, nulls, and producer times in the index. A directory stays at version 4 until
 // upgrade_format(), so that a node can be downgraded during a rolling upgrade.
-// 6: the log index, and RocksDB tables on more than two levels.
+// 6: the log index, and RocksDB tables on more than two levels. 7: extents. From 8 on, there is one
+// format for each feature level, even if storage itself has not changed.
 inline constexpr int kOldestFormatVersion = 3;
 inline constexpr int kInitialFormatVersion = 4;
-inline constexpr int kFormatVersion = 7;
+inline constexpr int kFormatVersion = std::to_underlying(Format::kNewest);
 
 // What is left of a disk for everybody. Blocks are counted in f_frsize, which is not f_bsize on
 // every file system.

@@ -88,6 +88,14 @@ void ShardWriter::upgrade_format(Format format) {
     wanted_format_.compare_exchange_weak(wanted, version);
 }
 
+Status ShardWriter::store_format() {
+  const int wanted = wanted_format_;
+  if (wanted <= directory_.format()) return {};
+  Status upgraded = directory_.upgrade_format(wanted);
+  if (upgraded) database_.set_format(wanted);
+  return upgraded;
+}
+
 Status ShardWriter::call(Task task) {
   const auto promise = std::make_shared<std::promise<Status>>();
   std::future<Status> done = promise->get_future();
@@ -163,6 +171,8 @@ void ShardWriter::drain() {
     if (generation_full() && !health_.fenced()) wait_for_room();
     if (!groups.empty() || table_.has_changes()) write_round(groups);
     groups.clear();
+    // An idle disk needs the format too. If this fails, the next write repeats and reports it.
+    if (!health_.fenced()) static_cast<void>(store_format());
     if (!tasks.empty()) wait_for_sync();
     for (const auto& task : tasks) (*task)();
     tasks.clear();
@@ -365,11 +375,8 @@ void ShardWriter::conclude(const Status& committed, const std::vector<QueuedGrou
 // file with this write, it is all written once more; the rows of the second time replace those of
 // the first.
 rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
-  if (const int wanted = wanted_format_; wanted > directory_.format()) {
-    if (Status upgraded = directory_.upgrade_format(wanted); !upgraded)
-      return rocksdb::Status::IOError(upgraded.error().message);
-    database_.set_format(wanted);
-  }
+  if (const Status upgraded = store_format(); !upgraded)
+    return rocksdb::Status::IOError(upgraded.error().message);
   ++round_.number;
   RowWriter(database_, batch).put_round(round_);
   rocksdb::WriteOptions options;

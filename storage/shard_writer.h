@@ -96,6 +96,7 @@ class ShardWriter {
 
  private:
   void drain();
+  Status store_format();
   bool take(std::vector<QueuedGroup>& groups,
             std::vector<std::shared_ptr<std::function<void()>>>& tasks);
   void poll_for_work();

@@ -27,6 +27,7 @@
 #include "protocol/base/shared_bytes.h"
 #include "protocol/base/work_progress.h"
 #include "protocol/batch/runs.h"
+#include "storage/format.h"
 #include "storage/key_index.h"
 
 namespace andyx::storage {
@@ -117,9 +118,6 @@ struct CutTail {  // what a truncation cut, saved aside
   std::uint64_t bytes = 0;
   std::string saved_as;  // a file in the data directory's `cut/`
 };
-
-// Storage formats that older versions refuse to open. See docs/internals/storage.md.
-enum class Format : std::uint8_t { kKafkaBatches = 5, kLogIndex = 6, kExtents = 7 };
 
 // Erasure removes deleted batches from all files. Its passes are numbered from 1 each time the
 // shard is opened, and the byte counts also start then.
@@ -290,7 +288,7 @@ class StorageShard {
   // Returns no rows if the log has no index. Blocks.
   virtual Result<KeyIndexRows> read_key_index(LogId log, KeyIndexRead read) = 0;
 
-  // Lets the shard change to `format`, at the latest with its next write. It changes to
+  // Makes the shard change to `format` soon, and before its next write. It changes to
   // kKafkaBatches by itself before it stores a batch that needs that format. Does not block.
   virtual void upgrade_format(Format /*format*/) {}
 

@@ -345,7 +345,7 @@ Result<Losses> losses_of_topic(client::Admin admin, const std::string& path,
       if (!was_ever_written(*topic)) return losses;
       return Losses{{kRejected, path, "it is protected, and would delete its messages sooner"}};
     }
-    add(kKept, "it is protected, and keeps its current policy as its own");
+    add(kKept, "it is protected, and keeps at least its current policy");
     without_scopes->read_only = after->read_only;
     without_scopes->retention_start = after->retention_start;
     after = std::move(without_scopes);

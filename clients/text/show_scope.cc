@@ -111,7 +111,7 @@ std::string protected_topics_note(const client::ScopeInfo& scope) {
   if (scope.protected_topic_count > scope.protected_topics.size())
     names +=
         " and " + number(scope.protected_topic_count - scope.protected_topics.size()) + " more";
-  return note_line("these protected topics keep their previous policy as their own: " + names);
+  return note_line("these protected topics keep at least their previous policy: " + names);
 }
 
 Json with_protected_topics(const client::ScopeInfo& scope, Json json) {

@@ -16,6 +16,9 @@ namespace andyx {
 // A mirror's note consists of lines of KEY=VALUE, of which this is the first.
 inline constexpr std::string_view kMirrorNoteStart = "mirror=1\n";
 
+// The server adds this key with the end of the copy if the topic is made writable by hand.
+inline constexpr std::string_view kWritableEndKey = "writable_end";
+
 // Makes untrusted text printable, and short enough for a note or a report.
 inline std::string note_text(std::string_view text) {
   constexpr std::size_t kMaxNoteTextBytes = 240;

@@ -123,7 +123,8 @@ void add_protected_topics(const Image& before, const Image& after, LevelDescript
   constexpr std::uint32_t kMaxNamedTopics = 100;
   for (const Topic* topic : topics_of(after, level.path)) {
     const auto was = topic->effective.is_protected ? before.find_topic(topic->id) : nullptr;
-    if (was && has_kept_lifetime(*was, *topic) && ++level.protected_topic_count <= kMaxNamedTopics)
+    if (was && has_kept_lifetime(before, *was, after, *topic) &&
+        ++level.protected_topic_count <= kMaxNamedTopics)
       level.protected_topics.push_back(topic->name.path());
   }
 }

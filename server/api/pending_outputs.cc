@@ -14,6 +14,7 @@
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/watched_work.h"
 #include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/output_sources.h"
 
 namespace andyx::server {
 namespace {
@@ -52,6 +53,7 @@ Status check_examined_partitions(const Image& image, TopicId id, std::size_t exa
   if (image.feature_level < FeatureLevel::kVisibleProblems || !topic ||
       examined >= topic->partitions().size())
     return {};
+  if (image.feature_level >= FeatureLevel::kVersion070 && !has_had_outputs(*topic)) return {};
   for (const SubscriptionRecord& subscription : topic->subscriptions) {
     if (is_kafka_group(subscription.name) || is_share_group(subscription.name)) continue;
     return fail(

@@ -19,8 +19,8 @@ struct PendingOutputsFound {
 };
 extern const CallType<PendingOutputsQuery, PendingOutputsFound> kPendingOutputsCall;
 
-// Fails with kNotEmpty if such outputs are still pending after a second, or if the topic has a
-// subscription and an unavailable partition, which may hold some. Unavailable partitions of other
+// Fails with kNotEmpty if such outputs are still pending after a second, or if the topic has had
+// outputs and has an unavailable partition, which may hold some. Unavailable partitions of other
 // topics count as having none, because an outage must not prevent the deletion of every topic.
 void await_written_outputs(CoreLoop& here, TopicId topic, StatusDone done);
 

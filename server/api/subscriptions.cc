@@ -296,6 +296,25 @@ Status check_may_release_backlog(const Image& image, const Topic& topic,
   return allowed;
 }
 
+// Calls `done` with the same result, unless every main reports that the subscription has
+// acknowledged all messages.
+void check_has_no_protected_backlog(CoreLoop& here, const Describing& subscription,
+                                    StatusDone done) {
+  const Status allowed =
+      check_may_release_backlog(here.image(), *subscription->topic, *subscription->record);
+  if (allowed) return done({});
+  describe(here, subscription,
+           [allowed, respond = std::move(done)](
+               const Result<std::shared_ptr<const SubscriptionDescription>>& described) mutable {
+             const auto is_done = [](const SubscriptionOnPartition& each) {
+               return each.known && each.stats.lag == 0 && each.stats.delayed == 0 &&
+                      each.stats.dead_waiting == 0;
+             };
+             respond(described && std::ranges::all_of((*described)->partitions, is_done) ? Status{}
+                                                                                         : allowed);
+           });
+}
+
 // Returns true if the change can make a subscription discard unconsumed messages.
 bool releases_backlog(const DeliveryPolicy& before, const DeliveryChange& change) {
   const auto narrows = [](bool is_set, const std::string& was, const std::string& is) {
@@ -329,6 +348,17 @@ void audit_pause(const Session& session, const SubscriptionAlteration& alteratio
     change += fmt::format(" until_ms={}", until_us / 1'000);
   tell_audit(session, until_us == 0 ? "subscription resume" : "subscription pause",
              alteration.topic.path(), {}, change);
+}
+
+void propose_alteration(CoreLoop& here, SubscriptionAlteration alteration,
+                        SubscriptionDescribed done) {
+  std::string path = alteration.topic.path();
+  here.node().controller->alter_subscription(
+      std::move(alteration), [&here, topic = std::move(path), respond = std::move(done)](
+                                 Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
+        if (!record) return respond(std::unexpected(record.error()));
+        describe_when_all_know(here, std::move(topic), (*record)->name, std::move(respond));
+      });
 }
 
 // A main describes its partitions only after all of its loops have applied the change.
@@ -464,10 +494,8 @@ void alter_subscription(Admitted<Action::kSubscriptionAlter> admitted,
   alteration.name = admitted.resource().name;
   if (auto named = check_name(alteration.name, "subscription"); !named && !is_share)
     return done(std::unexpected(named.error()));
-  if (const auto found = find(admitted.loop(), topic->path(), alteration.name);
-      found && releases_backlog((*found)->record->delivery, alteration.delivery))
-    ANDYX_TRY_DONE(
-        done, check_may_release_backlog(admitted.image(), *(*found)->topic, *(*found)->record));
+  const auto found = find(admitted.loop(), topic->path(), alteration.name);
+  const bool releases = found && releases_backlog((*found)->record->delivery, alteration.delivery);
   audit_pause(admitted.session(), alteration);
   if (alteration.delivery.paused_until_us > 0) {
     done = [respond = std::move(done)](
@@ -477,12 +505,13 @@ void alter_subscription(Admitted<Action::kSubscriptionAlter> admitted,
     };
   }
   CoreLoop& here = admitted.loop();
-  here.node().controller->alter_subscription(
-      std::move(alteration), [&here, path = topic->path(), done = std::move(done)](
-                                 Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
-        if (!record) return done(std::unexpected(record.error()));
-        describe_when_all_know(here, std::move(path), (*record)->name, std::move(done));
-      });
+  StatusDone alter = [&here, change = std::move(alteration),
+                      respond = std::move(done)](const Status& allowed) mutable {
+    ANDYX_TRY_DONE(respond, allowed);
+    propose_alteration(here, std::move(change), std::move(respond));
+  };
+  if (!releases) return alter({});
+  check_has_no_protected_backlog(here, *found, std::move(alter));
 }
 
 void delete_subscription(Admitted<Action::kSubscriptionDelete> admitted, StatusDone done) {
@@ -490,12 +519,15 @@ void delete_subscription(Admitted<Action::kSubscriptionDelete> admitted, StatusD
     return change_as_group<Action::kGroupDelete>(admitted, std::move(done), remove_group_offsets);
   auto topic = TopicName::parse(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
-  if (const auto found = find(admitted.loop(), topic->path(), admitted.resource().name))
-    ANDYX_TRY_DONE(
-        done, check_may_release_backlog(admitted.image(), *(*found)->topic, *(*found)->record));
-  propose(admitted.loop(),
-          SubscriptionDeletion{std::move(*topic), std::string(admitted.resource().name)},
-          std::move(done));
+  CoreLoop& here = admitted.loop();
+  const SubscriptionDeletion deletion{*topic, std::string(admitted.resource().name)};
+  const auto found = find(here, topic->path(), deletion.name);
+  if (!found) return propose(here, deletion, std::move(done));
+  check_has_no_protected_backlog(
+      here, *found, [&here, deletion, respond = std::move(done)](const Status& allowed) mutable {
+        ANDYX_TRY_DONE(respond, allowed);
+        propose(here, deletion, std::move(respond));
+      });
 }
 
 // ---- Moving ----

@@ -18,6 +18,7 @@
 #include "server/backup/complete_backup.h"
 #include "server/backup/group_restore.h"
 #include "server/backup/log_restore.h"
+#include "server/broker/disks/storage_format.h"
 #include "server/broker/log/partition_rows.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/source/stored_objects.h"
@@ -111,6 +112,9 @@ class ClusterRestore {
     const Uuid cluster = Uuid::random();
     ANDYX_TRY(found_cluster(cluster, *damage));
     for (const std::string& line : lines) output_.result(line);
+    if (net::wall_time_us() < backup_.name.time_us)
+      output_.result(
+          "warning: this machine's clock is behind the time of the backup, so the versions of keys can repeat. Correct the clock, and run andyx-server metadata copied-back before you start the node.");
     report_damage(*plan, *damage);
     output_.result(
         fmt::format("restored backup {} as node {} of the new cluster {}: {}",
@@ -266,7 +270,8 @@ class ClusterRestore {
   }
 
   Result<RestoreDamage> download(const RestorePlan& plan) {
-    shard().upgrade_format(storage::Format::kLogIndex);
+    shard().upgrade_format(
+        storage_format_of(image_.feature_level).value_or(storage::Format::kLogIndex));
     ANDYX_TRY(put_durably(shard(), kUnfinishedRestoreKey, std::to_string(backup_.name.id.backup)));
     auto others = partitions_of_earlier_attempts(shard());
     ANDYX_TRY(others);
@@ -355,6 +360,7 @@ class ClusterRestore {
       std::string& line = lines.emplace_back(fmt::format("{}: starts at offset {}, continues at {}",
                                                          log.owner.describe(), log.source.start,
                                                          source.state().end_offset));
+      if (topic.effective.key_index) line += " and then skips the offsets of lost versions";
       if (!log.source.has_messages) line += "; its messages were not backed up";
       const std::int64_t ms = topic.effective.retention.hard_ms;
       if (ms == kNotSet) continue;

@@ -9,6 +9,7 @@ app_sources = files(
   'clean_stop.cc',
   'cluster_entry.cc',
   'cluster_parts.cc',
+  'copied_back.cc',
   'data_directory.cc',
   'disk_directory.cc',
   'fork.cc',

@@ -10,6 +10,7 @@
 #include "server/app/applied_metadata.h"
 #include "server/app/held_metadata.h"
 #include "server/broker/disks/disk_set.h"
+#include "server/broker/disks/storage_format.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/content_hash.h"
@@ -84,6 +85,7 @@ std::shared_ptr<const Image> recover_on(const storage::StorageShard& shard, cons
 Result<Membership> begin_group(const OwnDirectory& own, const std::optional<Membership>& before,
                                const Image& image, ControllerEpoch last_epoch) {
   const Membership membership{image.cluster_id, false, image.group, before ? before->peer_life : 0};
+  if (const auto format = storage_format_of(image.feature_level)) own.shard.upgrade_format(*format);
   if (auto cleared = remove_unfinished_stores(own.data_dir); !cleared)
     return std::unexpected(cleared.error());
   {

@@ -257,7 +257,8 @@ Result<std::string> copy_metadata(const RecoveryTarget& target, const MetadataSt
                   "Specify the store that the cluster currently uses with --from.");
     const auto group = next_group(std::max(source->image->group, member.group));
     const auto image =
-        recover_on(*directory->shard, *source->image, {.group = group, .alone = {}, .survivor = 0});
+        recover_on(*directory->shard, *source->image,
+                   {.group = group, .alone = {}, .survivor = 0, .is_complete = true});
     const auto begun = begin_group(directory->own(target), member, *image, source->epoch);
     if (!begun) return std::unexpected(begun.error());
     done = "node " + std::to_string(target.node_id) +

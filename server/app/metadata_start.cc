@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <limits>
 #include <optional>
 #include <string>
 #include <utility>
@@ -125,7 +126,8 @@ raft::HostOptions host_options(const Config& config, const NodeSpec& node,
   constexpr std::uint32_t kElectionTicks = 15;
   options.election_ticks = config.failure_timeout.scale(kElectionTicks);
   options.disk_hang_ms = config.failure_timeout.scale(options.disk_hang_ms);
-  options.voter_wait_ms = config.voter_wait_ms;
+  options.voter_wait_ms =
+      config.voter_wait_ms == 0 ? std::numeric_limits<std::uint32_t>::max() : config.voter_wait_ms;
   options.log = log_raft;
   options.open_store = [opened = std::make_shared<std::unique_ptr<raft::RaftStore>>(
                             std::move(store))](const raft::StoreOptions&) {

@@ -10,6 +10,7 @@
 #include "server/api/problem_monitor.h"
 #include "server/app/backup_start.h"
 #include "server/app/clean_stop.h"
+#include "server/app/copied_back.h"
 #include "server/app/data_directory.h"
 #include "server/app/fork.h"
 #include "server/app/incomplete_wal.h"
@@ -267,6 +268,8 @@ Result<NodeSpec> Server::introduce_node() {
   node_.incarnation = *incarnation;
   auto starts = read_starts(*node_.shard);
   if (!starts) return std::unexpected(starts.error());
+  const auto copied_back_us = detect_copied_directory(*node_.shard, node_.config.data_dir);
+  ANDYX_TRY(copied_back_us);
   NodeSpec spec{.node_id = node_.config.node_id,
                 .disk_id = *disk_id,
                 .incarnation = node_.incarnation,
@@ -277,7 +280,8 @@ Result<NodeSpec> Server::introduce_node() {
                 .intact = ends_proved_,
                 .feature_level = kSupportedFeatureLevel,
                 .zone = node_.config.zone,
-                .starts = std::move(*starts)};
+                .starts = std::move(*starts),
+                .copied_back_us = *copied_back_us};
   std::vector<net::Address> listen{node_.address};
   if (tls_claim_) listen.push_back(tls_claim_->address());
   auto entry = ClusterEntry::begin(

@@ -275,7 +275,7 @@ void add_cluster_options(CLI::App& app, Config& config, RawOptions& raw) {
                "How long a metadata voter that starts and finds no controller waits for the other "
                "voters before it votes without them. Raise it on all nodes if they can start "
                "further apart after a power failure. If a voter never returns, the cluster is then "
-               "unavailable for that much longer.",
+               "unavailable for that much longer. 0 means no limit.",
                &kInMilliseconds);
   group.flag("--hold-upgrade", config.hold_upgrade,
              "After an upgrade, keep the cluster's feature level until you run andyx-cli cluster "

@@ -83,6 +83,11 @@ std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const c
       "Make a copy of a data directory part of an independent cluster with a new id. Run this on "
       "each copy before you start it. It cannot be undone.");
   add_target(fork, arguments);
+  CLI::App& copied_back = *app.add_subcommand(
+      "copied-back",
+      "Tell a node that its data directory was restored from a copy or a snapshot, so that the "
+      "versions of keys and fencing tokens are not reused. Run this before you start the node.");
+  add_target(copied_back, arguments);
   CLI::App& free_logs = *app.add_subcommand(
       "free-kept-logs",
       "Delete the partition logs that were kept after a restore or recovery because the metadata "
@@ -138,13 +143,14 @@ std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const c
   } catch (const CLI::ParseError& error) {
     return std::unexpected(app.exit(error) == 0 ? 0 : 1);
   }
-  arguments.command = recover.parsed()     ? Command::kForceRecover
-                      : rejoin.parsed()    ? Command::kRejoin
-                      : fork.parsed()      ? Command::kFork
-                      : free_logs.parsed() ? Command::kFreeKeptLogs
-                      : copy.parsed()      ? Command::kCopy
-                      : schema.parsed()    ? Command::kSchema
-                                           : Command::kRestore;
+  arguments.command = recover.parsed()       ? Command::kForceRecover
+                      : rejoin.parsed()      ? Command::kRejoin
+                      : fork.parsed()        ? Command::kFork
+                      : copied_back.parsed() ? Command::kCopiedBack
+                      : free_logs.parsed()   ? Command::kFreeKeptLogs
+                      : copy.parsed()        ? Command::kCopy
+                      : schema.parsed()      ? Command::kSchema
+                                             : Command::kRestore;
   return arguments;
 }
 

@@ -17,6 +17,7 @@ struct MetadataArguments {
     kForceRecover,
     kRejoin,
     kFork,
+    kCopiedBack,
     kFreeKeptLogs,
     kCopy,
     kSchema

@@ -70,6 +70,7 @@ broker_sources = files(
   'log/read_ahead.cc',
   'log/tiered_reads.cc',
   'log/time_lookup.cc',
+  'log/version_skip.cc',
   'log/visible_lag.cc',
   'loop/across_loops.cc',
   'loop/allowance.cc',

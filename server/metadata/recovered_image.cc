@@ -6,6 +6,7 @@
 
 #include "server/core/metadata/content_hash.h"
 #include "server/core/metadata/deleted_topics.h"
+#include "server/core/metadata/key_versions.h"
 #include "server/core/metadata/schema_registry.h"
 
 namespace andyx::server {
@@ -116,6 +117,7 @@ std::shared_ptr<const Image> recovered_image(const Image& from, const RecoveredG
       partitions.push_back(recovered(partition, from, as));
     topic->set_partitions(std::move(partitions));
     raise_producers(*topic, lost_epochs(as));
+    if (!as.is_complete) note_older_state(*topic, static_cast<TimeUs>(as.group));
     image->loads.changed(topic->id, {}, topic->partitions());
     image->topics.put(topic);
     image->topics_by_id.put(topic);

@@ -35,6 +35,7 @@ struct RecoveredGroup {
   // How far earlier recoveries are known to have gone beyond the image. This is skipped as well.
   Position skipped_positions = 0;  // epochs advance in proportion
   std::uint32_t skipped_ids = 0;   // producer ids advance in proportion
+  bool is_complete = false;        // The image has only moved, so no message can be lost.
 };
 
 std::shared_ptr<const Image> recovered_image(const Image& from, const RecoveredGroup& as);

@@ -37,7 +37,8 @@ Result<NodeSpec> spec_of(const Session& session, const protocol::NodeJoin& body)
                   .zone = body.zone() == nullptr ? "" : body.zone()->str(),
                   .starts = std::move(starts),
                   .empty = body.empty(),
-                  .new_peer = body.new_peer()};
+                  .new_peer = body.new_peer(),
+                  .copied_back_us = body.copied_back_us()};
 }
 
 void welcome(const Image& image, NodeId id, Reply reply) {

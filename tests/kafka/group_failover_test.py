@@ -10,7 +10,7 @@ from confluent_kafka import Consumer, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kafka.protocol.consumer import OffsetFetchRequest
 
-from support.groups import GROUP_TOPIC, NOT_COORDINATOR, RETRIABLE, Member, commit, committed, coordinator_of
+from support.groups import GROUP_TOPIC, NOT_COORDINATOR, RETRIABLE, Member, commit, committed, coordinator_of, fetch_all
 from support.nodes import Cluster
 from support.waiting import PATIENCE_S, wait_for
 
@@ -148,3 +148,16 @@ def test_librdkafka_starts_a_partition_after_asking_a_former_coordinator_for_its
         assert record.value() == b"first"
     finally:
         consumer.close()
+
+
+@pytest.mark.failover
+def test_offset_fetch_returns_only_errors_that_older_java_consumers_retry(cluster: Cluster, topic: str, group: str) -> None:
+    load_in_progress, not_coordinator = 14, 16
+    cluster.create_topic(topic)
+    coordinator = coordinator_of(cluster, group)
+    assert commit(coordinator, group, topic, {0: 1}) == [0]
+    for node in cluster:
+        if node is not coordinator:
+            node.stop()
+    for _ in range(3):
+        assert wait_for(lambda: fetch_all(coordinator, group).error_code, "an error") in (load_in_progress, not_coordinator)

@@ -171,6 +171,7 @@ def test_a_compacted_topic_is_copied_until_a_tombstone_is_missed(
         return all(each[3] != b"key-1" for each in contents(source.kafka, topic))
 
     wait_for(is_tombstone_removed, "the removal of the tombstone", pause_s=0.5)
+    source.cli("topic", "settings", topic, "--set", "tombstone-retention-ms=86400000")  # This comes too late.
     with mirror.running():
         mirror.assert_refused("source_diverged")
         mirror.await_states(("stopped", "source_diverged"))
@@ -307,6 +308,14 @@ def test_verify_counts_what_is_not_copied(source: Node, mirror: Mirror, topic: s
     ended = mirror.attempt("verify")
     assert (ended.returncode, "not compared: 10 offsets" in ended.stderr) == (3, True), ended.stderr
     assert "nothing_compared" in ended.stdout
+
+
+def test_verify_passes_an_empty_topic_once_it_is_copied(source: Node, mirror: Mirror, topic: str) -> None:
+    create_topic(source.kafka, topic)
+    assert "nothing_compared" in mirror.attempt("verify").stdout
+    with mirror.running():
+        wait_for(lambda: mirror.result("status")[0]["detail"] is None, "the empty copy")
+    assert mirror.result("verify") == []
 
 
 def test_status_reports_that_no_mirror_is_running(source: Node, mirror: Mirror, topic: str) -> None:
@@ -479,6 +488,22 @@ def test_a_topic_that_is_promoted_by_hand_is_left_alone(source: Node, node: Node
     assert (settings(node, topic)["read-only"], len(contents(node.kafka, topic))) == ("false", 10)
     send(node.kafka, topic, range(10))
     assert mirror.states() == [("promoted", "gap")]
+
+
+def test_new_records_do_not_hide_what_a_promotion_by_hand_has_left_out(source: Node, start_node: Callable[..., Node], topic: str, tmp_path: Path) -> None:
+    node = start_node()
+    mirror = Mirror(tmp_path, source.kafka, node.native, topic)
+    create_topic(source.kafka, topic)
+    send(source.kafka, topic, range(10))
+    with mirror.running():
+        mirror.await_copy()
+    send(source.kafka, topic, range(5))
+    node.cli("topic", "settings", topic, "--set", "read-only=false", "--yes")
+    send(node.kafka, topic, range(100, 120))
+    node.restart()
+    assert (mirror.states(), mirror.result("verify")) == ([("promoted", "source_still_written")], [])
+    with mirror.running():
+        wait_for(lambda: mirror.result("status")[0]["missing_offsets"] == 5, "the gap", pause_s=0.3)
 
 
 def test_an_inherited_policy_does_not_replace_unlimited_retention(source: Node, node: Node, topic: str, tmp_path: Path) -> None:

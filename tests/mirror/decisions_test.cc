@@ -139,9 +139,12 @@ TEST_CASE_FIXTURE(Healthy, "a promoted partition is never copied again") {
 }
 
 TEST_CASE("a tombstone can be missed only on a compacted topic, after its retention") {
-  CHECK(may_have_missed_tombstone(1'000, 2'001, 1'000));
-  CHECK_FALSE(may_have_missed_tombstone(1'000, 2'000, 1'000));
-  CHECK_FALSE(may_have_missed_tombstone(0, 2'001, -1));
+  CHECK(may_have_missed_tombstone(1'000, 0, 2'001, 1'000));
+  CHECK_FALSE(may_have_missed_tombstone(1'000, 0, 2'000, 1'000));
+  CHECK_FALSE(may_have_missed_tombstone(0, 0, 2'001, -1));
+  // The settings may have been different while no mirror was running.
+  CHECK(may_have_missed_tombstone(1'000, 1'500, 2'000, 1'000'000));
+  CHECK(may_have_missed_tombstone(1'000, 1'500, 2'000, -1));
 }
 
 TEST_CASE("Kafka's extreme and missing configurations delete nothing") {

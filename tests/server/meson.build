@@ -27,6 +27,8 @@ server_test_sources = files(
   'metadata/metadata_log_test.cc',
   'core/metadata/metadata_partition_list_test.cc',
   'metadata/metadata_scope_controller_test.cc',
+  'core/metadata/kept_policy_test.cc',
+  'core/metadata/key_versions_test.cc',
   'core/metadata/metadata_protection_test.cc',
   'core/metadata/metadata_scope_test.cc',
   'core/metadata/metadata_setting_keys_test.cc',

@@ -53,6 +53,15 @@ TEST_CASE("the format rises with the first write that needs it, and the index th
   }
 }
 
+TEST_CASE("an idle directory gets a requested format without a write") {
+  const TempDir directory(TempDir::kMemory);
+  const auto shard = open_unmigrated({.directory = directory.path(), .min_free_bytes = 1});
+  shard->upgrade_format(Format::kNewest);
+  const std::string newest = std::to_string(std::to_underlying(Format::kNewest));
+  CHECK(andyx::test::wait_until(
+      [&] { return format_line_of(directory) == "andyx storage format " + newest; }));
+}
+
 TEST_CASE("batches that the reclaimer moves keep their producer times in the index") {
   const TempDir directory(TempDir::kMemory);
   const ShardOptions options{.directory = directory.path(), .min_free_bytes = 1};

@@ -227,7 +227,7 @@ TEST_CASE("a directory in use, of a newer format, or with a damaged format file 
     CHECK(open_error(options) == ErrorCode::kCorrupt);
   }
   // The second line is the XXH3-64 of the first.
-  std::ofstream(format) << "andyx storage format 8\n" << "83805c47227f87c0\nanything else";
+  std::ofstream(format) << "andyx storage format 999\n" << "ec6b613c3ef8b738\nanything else";
   CHECK(open_error(options) == ErrorCode::kDataDirVersion);
   std::ofstream(format) << "andyx storage format 1\n" << "4d78f4e2f019bcb3\n";
   CHECK(open_error(options) == ErrorCode::kDataDirVersion);

@@ -10,10 +10,13 @@ import confluent_kafka as kafka
 import pytest
 from harness.cluster import LONG_FAILURE_TIMEOUT
 
+from key_integrity_test import discard_index
 from lost_return_test import flip, lost, restart_flipped, wait_until_lost
 from support.backups import Store, back_up, evict, fill, read
+from support.key_commands import INDEXED, get
 from support.nodes import Cluster, Node, run_program
 from support.packages import SERVER, released_program
+from support.problems import await_problem
 from support.servers import Servers
 from support.share import configure_group
 from support.waiting import PATIENCE_S, wait_for
@@ -246,3 +249,51 @@ def test_the_last_release_reads_a_log_with_lost_and_returned_messages(servers: S
         values += fill(node, "t", 1, "later")
         assert (lost(node), node.try_cli("read", "t").stdout.split()) == (1, values)
         node.cli("cluster", "erase")
+
+
+@pytest.fixture
+def node_of_0_5_0(servers: Servers, tmp_path: Path) -> Node:
+    node = servers.new_node()
+    install(node, released_program("4c318a91", "andyx-server", tmp_path))
+    node.start()
+    node.create_topic("t", 1, *INDEXED)
+    return node
+
+
+def test_intact_keys_work_until_a_loss_can_be_accepted(node_of_0_5_0: Node) -> None:
+    node = node_of_0_5_0
+    for key, value in ("intact", "value"), ("other", "doomed-value"), ("other", "later"):
+        node.cli("key", "put", "t", key, value)
+    restart_flipped(node, "doomed-")
+    wait_until_lost(node, 1)
+    install(node, SERVER)
+    node.restart()
+    assert get(node, "t", "intact") == "value"
+    node.cli("cluster", "upgrade", "finish")
+    await_problem(node, "messages_lost")
+    node.cli("problems", "accept", "messages_lost")
+    assert get(node, "t", "intact") == "value"
+
+
+def test_a_key_that_has_only_a_redriven_message_survives_every_rebuild(node_of_0_5_0: Node) -> None:
+    node = node_of_0_5_0
+
+    def redrive(subscription: str) -> None:
+        consume(node, "t", subscription, 1, "--from", "earliest", "--answer", "dead")
+        wait_for(lambda: subscription in node.try_cli("dead", "list", "t").stdout, "the dead letter")
+        node.cli("dead", "redrive", "t")
+
+    node.cli("key", "put", "t", "alice", "100")
+    redrive("mailer")
+    node.cli("topic", "purge", "t", "--before", "offset:1", "--yes")
+    assert get(node, "t", "alice") == "100"
+    install(node, SERVER)
+    node.restart()
+    assert get(node, "t", "alice") == "100"
+    node.cli("cluster", "upgrade", "finish")
+    node.cli("key", "put", "t", "bob", "old")
+    node.cli("key", "put", "t", "bob", "new")
+    node.cli("subscription", "create", "t", "printer", "--from", "offset:2")
+    redrive("printer")
+    discard_index(node)
+    assert (get(node, "t", "alice"), get(node, "t", "bob")) == ("100", "new")

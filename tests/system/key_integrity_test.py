@@ -138,7 +138,7 @@ def test_an_etag_outlasts_restarts_and_tiering_but_not_a_restore(start_node: Sta
     lost = keys("PUT", "keys/k", b"lost", If_Match=first)
     restore(node, *store.options, "--take-over", "--backup", backup)
     present = keys("PUT", "keys/k", b"present")
-    assert present.json["offset"] == lost.json["offset"]
+    assert present.json["offset"] > lost.json["offset"]
     assert keys("GET", "keys/k", If_None_Match=lost.etag).body == b"present"
     assert keys("PUT", "keys/k", b"wrong", If_Match=lost.etag).status == 412
     last = keys("PUT", "keys/k", b"right", If_Match=f"{present.etag}, {lost.etag}").etag

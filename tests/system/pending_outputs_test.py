@@ -20,7 +20,7 @@ POLICY_VIOLATION = 44
 def test_neither_a_source_nor_a_target_is_deleted_silently(start_cluster: Callable[..., Cluster]) -> None:
     cluster = start_cluster(*LONG_FAILURE_TIMEOUT)
     source, other, target = cluster
-    sources = ("in", "by-cli", "by-http")
+    sources = ("in", "by-cli", "by-http", "kept")
     for node in (other, target):  # This places the topics faster than moving each one.
         source.cli("cluster", "drain", str(node.id))
     for name in (*sources, "unrelated"):
@@ -54,6 +54,9 @@ def test_neither_a_source_nor_a_target_is_deleted_silently(start_cluster: Callab
 
     other.cli("subscription", "create", "out", "s")
     target.stop()
-    unchecked = other.try_cli("topic", "delete", "out")
+    assert other.request(request, 5).responses[0].error_code == 0  # It has never been a source of outputs.
+    cluster.start()
+    source.stop()
+    unchecked = other.try_cli("topic", "delete", "kept")
     assert (unchecked.returncode, "pending outputs" in unchecked.stderr) == (3, True), unchecked.stderr
-    other.cli("topic", "delete", "out", "--drop-outputs")
+    other.cli("topic", "delete", "kept", "--drop-outputs")

@@ -102,6 +102,29 @@ def test_no_command_releases_a_backlog_to_the_soft_limit(node: Node, topic: str)
     node.cli("subscription", "delete", topic, "s")
 
 
+def test_a_subscription_without_a_backlog_can_be_changed_and_deleted(node: Node, topic: str) -> None:
+    node.create_topic(topic, 2, "--set", "protected=true", "--retention-soft", "1h")
+    for name in ("done", "waiting"):
+        node.cli("subscription", "create", topic, name)
+    node.cli("produce", topic, "now")
+    node.cli("consume", topic, "-s", "done", "--count", "1")
+    node.cli("subscription", "alter", topic, "done", "--max-age=1h")
+    node.cli("subscription", "delete", topic, "done")
+    node.cli("produce", topic, "later", "--deliver-at", "1h")
+    node.cli("consume", topic, "-s", "waiting", "--count", "1")
+    rejection(node, "subscription", "delete", topic, "waiting")
+
+
+def test_a_protected_topic_follows_a_longer_policy_after_a_shorter_one(node: Node, topic: str) -> None:
+    path = f"{topic}/p/c/t"
+    node.cli("produce", path, "kept")
+    node.cli("retention", "set", topic, "--retention", "14d")
+    node.cli("topic", "settings", path, "--set", "protected=true")
+    for limit, expected, is_kept in (("7d", "14d", True), ("10d", "14d", True), ("365d", None, False), ("30d", "365d", True)):
+        assert ("protected_topics" in node.cli_json("retention", "set", topic, "--retention", limit, "--yes")) == is_kept
+        assert node.cli_json("export", path)["topic"][path].get("retention") == expected
+
+
 def test_compaction_cannot_become_stricter(node: Node, topic: str) -> None:
     path = f"{topic}/p/c/t"
     node.create_topic(path, 1, "--compacted", "--set", "protected=true")
@@ -148,6 +171,20 @@ def test_its_schemas_are_not_deleted_permanently(start_node: Callable[..., Node]
     node.cli("schema", "delete", "other-value", "--permanent")
     node.cli("topic", "settings", "t", "--set", "protected=false")
     node.cli("schema", "delete", "t-value", "--permanent")
+
+
+def test_schemas_that_it_cannot_use_are_deleted_permanently(start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    node.create_topic("t", 1, "--set", "protected=true")
+    for subject in ("Order", "t-Order", "other-Order", "customers"):
+        node.cli("schema", "create", subject, "--type", "avro", "-f", "-", stdin='{"type": "record", "name": "Order", "fields": []}')
+        node.cli("schema", "delete", subject)
+    for subject in ("other-Order", "customers"):
+        node.cli("schema", "delete", subject, "--permanent")
+    rejection(node, "schema", "delete", "Order", "--permanent")
+    node.cli("schema", "create", "t-value", "--type", "avro", "-f", "-", stdin='"string"')
+    node.cli("schema", "delete", "Order", "--permanent")
+    rejection(node, "schema", "delete", "t-Order", "--permanent")
 
 
 def test_removing_the_setting_is_audited(start_node: Callable[..., Node], tmp_path: Path) -> None:

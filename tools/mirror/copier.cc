@@ -167,6 +167,7 @@ bool Copier::assign(Assignment assignment) {
   // What the source had deleted before the copy began is not a gap.
   if (!partition.copy.note) partition.note.gaps.uncopied.end = source.start;
   partition.note.has_reports = true;
+  partition.note.writable_end.reset();
   partition.note_changed = partition.copy.is_note_amended || partition.copy.note != partition.note;
   // A copy without any record that the source still has cannot miss a tombstone, so it begins now.
   if (partition.copy.end <= source.start &&
@@ -387,7 +388,7 @@ bool Copier::take_records(const PartitionRef& partition,
   Note& note = partition->note;
   if (plan.has_removed_records && plan.runs.back().end > note.doubt_end &&
       partition->planned_end > source.start &&
-      may_have_missed_tombstone(partition->complete_ms, wall_time_ms(),
+      may_have_missed_tombstone(partition->complete_ms, partition->assigned_ms, wall_time_ms(),
                                 partition->tombstone_retention_ms)) {
     note.doubt_end = source.stable;
     partition->note_changed = true;
@@ -568,14 +569,7 @@ void Copier::tick() {
       --progress.copying;
     progress.remaining_bytes +=
         static_cast<std::uint64_t>(std::min(size * static_cast<double>(remaining), 1e15));
-    // The next run of the mirror knows only the note, so that must not become much older.
     partition->update_completion();
-    if (partition->tombstone_retention_ms >= 0 && !partition->note_changed &&
-        partition->complete_ms - partition->note.complete_ms >
-            std::max<std::int64_t>(partition->tombstone_retention_ms / 4, 500)) {
-      partition->note_changed = true;
-      append(partition);
-    }
   }
   std::erase_if(released_, [now_ms = client_.loop().now_ms()](const auto& each) {
     return now_ms > each.second.retry_at_ms + kRememberReleaseMs;

@@ -188,6 +188,7 @@ class Mover {
       if (topic.status && topic.facts.any_note && !topic.facts.read_only)
         facts_.promoted_earlier.insert(topic.name);
     result_ = {plan_move(facts_)};
+    result_.notes = facts_.groups.notes;
     if (clusters_.source.cluster().topics.contains(std::string(kSchemasTopic)))
       result_.notes.emplace_back(kSchemasAdvice);
     result_.other_topics = facts_.other_topics;

@@ -316,14 +316,14 @@ class Supervisor {
     return note;
   }
 
-  // A promotion by hand stores no end, so new records here would soon hide what the copy lacks.
+  // Stores what the copy lacks after a promotion by hand, so that the cluster reports it too.
   static std::optional<Note> abandoned_records(const PartitionSurvey& each) {
     if (each.verdict.problem != Problem::kSourceStillWritten || !each.source || !each.copy.note ||
         each.copy.note->promoted_end)
       return std::nullopt;
     Note note = *each.copy.note;
-    return note.gaps.abandoned.add(each.copy.end, each.source->end) ? std::optional(note)
-                                                                    : std::nullopt;
+    return note.gaps.abandoned.add(each.copy.copied_end(), each.source->end) ? std::optional(note)
+                                                                             : std::nullopt;
   }
 
   // Creates, adopts and grows the topics, and stores problems. A later round copies what is new.

@@ -66,7 +66,7 @@ class PartitionVerifier {
     const bool is_promoted = partition_.verdict.state == State::kPromoted;
     // After a promotion, this cluster has its own retention, and its own records.
     const Offset start = std::max(partition_.source->start, is_promoted ? copy.start : 0);
-    Offset end = copy.note ? copy.note->promoted_end.value_or(copy.end) : 0;
+    Offset end = is_promoted || !copy.note ? copy.copied_end() : copy.end;
     if (is_promoted) end = std::min(end, partition_.source->stable);
     DigestStream original{start, std::min(end, partition_.source->stable),
                           [this](DigestStream& stream) { return read_source(stream); }};
@@ -253,10 +253,12 @@ Result<Verification> verify(Clusters& clusters, client::Admin reader) {
     return check_selection(clusters, topics);
   }));
   Verification result;
+  bool is_all_copied = true;
   for (const TopicSurvey& topic : topics) {
     for (const PartitionSurvey& each : topic.partitions) {
       const Problem problem = each.source ? each.verdict.problem : Problem::kSourceTopicChanged;
       std::vector<Difference> found{{0, code_of(problem)}};
+      is_all_copied = is_all_copied && each.copy.note;
       if (problem != Problem::kNameConflict && problem != Problem::kSourceTopicChanged) {
         const bool compacted = settings.at(topic.name)->tombstone_retention_ms >= 0;
         const std::uint64_t before = result.records;
@@ -277,7 +279,8 @@ Result<Verification> verify(Clusters& clusters, client::Admin reader) {
       }
     }
   }
-  if (result.records == 0 && result.differences.empty())
+  if (result.records == 0 && result.differences.empty() &&
+      (!is_all_copied || result.uncopied_offsets > 0))
     result.differences.push_back({topics.front().path, 0, 0, "nothing_compared"});
   return result;
 }

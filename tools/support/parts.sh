@@ -30,7 +30,7 @@ build_for_parts() {
 
 # Compiles what the tests would otherwise compile while other tests run.
 prepare_clients() {
-  if wants_any integration kafka asan-processes; then must released-programs tools/support/released-programs; fi
+  if wants_any integration kafka asan-processes released-system; then must released-programs tools/support/released-programs; fi
   if wanted clients; then must build-go-tests in_clients go go test -run '^$' ./...; fi
   if wants_any kafka bounds asan-processes; then must build-kafka-clients tests/kafka/run --compile; fi
 }

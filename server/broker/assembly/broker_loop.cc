@@ -5,6 +5,7 @@
 
 #include "server/base/log.h"
 #include "server/base/log_upkeep.h"
+#include "server/broker/disks/storage_format.h"
 #include "server/broker/group/group_coordinators.h"
 #include "server/broker/group/group_positions.h"
 #include "server/broker/loop/log_ids.h"
@@ -233,10 +234,8 @@ void BrokerLoop::check_access() {
 // An image holds only committed metadata, so a downgrade is impossible once it has this level.
 // Every loop calls this before it writes anything at that level.
 void BrokerLoop::upgrade_storage_format() {
-  if (image_->feature_level >= FeatureLevel::kSecondFailure)
-    node_.shard->upgrade_format(storage::Format::kExtents);
-  else if (image_->feature_level >= FeatureLevel::kLongRunning)
-    node_.shard->upgrade_format(storage::Format::kLogIndex);
+  if (const auto format = storage_format_of(image_->feature_level))
+    node_.shard->upgrade_format(*format);
 }
 
 Status BrokerLoop::open_partitions(std::shared_ptr<const Image> image) {

@@ -10,6 +10,7 @@
 #include "server/broker/keys/partition_keys.h"
 #include "server/broker/log/partition_log.h"
 #include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/key_versions.h"
 #include "storage/background_budget.h"
 
 namespace andyx::server {
@@ -21,12 +22,20 @@ KeyIndexer::KeyIndexer(PartitionLog& partition, PartitionKeys& owner)
 
 bool KeyIndexer::is_enabled() const { return partition_.topic().effective.key_index; }
 
+// The time changes only with the feature level, and is needed for every batch.
+TimeUs KeyIndexer::redriven_until_us() const {
+  const Image& image = partition_.loop().image();
+  if (std::exchange(known_level_, image.feature_level) != image.feature_level)
+    redriven_until_us_ = redriven_keys_until_us(image);
+  return redriven_until_us_;
+}
+
 KeyPlacement KeyIndexer::placement() const {
   const Topic& topic = partition_.topic();
   const auto partitions = static_cast<std::uint32_t>(topic.partitions().size());
-  if (partitions == 1) return {};
+  if (partitions == 1) return {.redriven_until_us = redriven_until_us()};
   return {partition_.index(), partitions, batch::Partitioner{topic.effective.partitioner},
-          core_.head().misfits};
+          core_.head().misfits, redriven_until_us()};
 }
 
 IndexedLog KeyIndexer::log() const {

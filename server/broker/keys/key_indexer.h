@@ -10,6 +10,7 @@
 #include "server/base/memory_budget.h"
 #include "server/broker/loop/watched_work.h"
 #include "server/core/keys/indexer_core.h"
+#include "server/core/metadata/feature_level.h"
 
 namespace andyx::server {
 
@@ -43,6 +44,7 @@ class KeyIndexer {
 
  private:
   bool is_enabled() const;
+  TimeUs redriven_until_us() const;
   IndexedLog log() const;
   IndexProgress progress() const;
   void start(std::unique_ptr<IndexStep> step);
@@ -52,7 +54,9 @@ class KeyIndexer {
   PartitionKeys& owner_;
   IndexerCore core_;
   MemoryCharge tail_memory_;
-  std::uint64_t build_started_ms_ = 0;  // 0: no build is in progress
+  std::uint64_t build_started_ms_ = 0;                         // 0: no build is in progress
+  mutable FeatureLevel known_level_ = FeatureLevel::kInitial;  // no index has this level
+  mutable TimeUs redriven_until_us_ = 0;
   WatchedWork watched_;
   std::shared_ptr<bool> pause_;  // null unless a step waits for the background budget
   bool is_stepping_ = false;

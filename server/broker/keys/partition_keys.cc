@@ -91,6 +91,11 @@ struct PartitionKeys::Write final : KeyLookup {
     return keys_of.partition_.produce_queue().is_new(request.header, request.batch.span());
   }
   void found(const Ptr& self) override {
+    // A condition on the end must compare the offset that the batch would get.
+    if (!keys_of.partition_.topic().effective.read_only) {
+      if (const Status skipped = keys_of.partition_.produce_queue().skip_lost_versions(); !skipped)
+        return failed(skipped.error());
+    }
     const Offset end = keys_of.partition_.core().end_offset();
     rejection = find_failed_condition(*request.conditions, offsets, end);
     if (is_of_other_history)

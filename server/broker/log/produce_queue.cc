@@ -137,9 +137,12 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
         {ErrorCode::kOutOfSequence,
          partition_.describe() + ": an earlier batch of this producer has not been stored"});
   }
+  if (const Status skipped = skip_lost_versions(); !skipped) return waiter.fail(skipped.error());
   std::vector<std::uint64_t> ids;
   if (core_.dedup().on()) ids = message_ids(batch.span(), header);
-  auto produced = core_.produce(header, epoch, now_us, ids);
+  // The gaps can have raised the last append time, on which the marks of this one depend.
+  auto produced = core_.produce(
+      header, epoch, batch::marked_append_time(header, clock_us, core_.last_append_time_us()), ids);
   if (!produced) {
     const ErrorCode code = produced.error().code;
     const bool gap = code == ErrorCode::kOutOfSequence || code == ErrorCode::kUnknownProducer;
@@ -228,6 +231,7 @@ void ProduceQueue::append_internal(SharedBytes batch, StatusDone stored) {
   }
   constexpr auto kAcks = protocol::Acks::quorum;
   if (auto may = may_take(*header, kAcks); !may) return stored(may);
+  if (const Status skipped = skip_lost_versions(); !skipped) return stored(skipped);
   TimeUs now_us = partition_.read_clock();
   if (is_output_producer(header->producer_id)) {
     now_us = batch::marked_append_time(*header, now_us, core_.last_append_time_us());

@@ -11,6 +11,7 @@
 #include "protocol/batch/batch_reader.h"
 #include "server/base/memory_budget.h"
 #include "server/broker/log/append_request.h"
+#include "server/broker/log/version_skip.h"
 #include "server/core/partition/partition_core.h"
 #include "server/core/partition/reordered_retries.h"
 
@@ -42,6 +43,12 @@ class ProduceQueue {
   // Returns false if produce() would append nothing for the batch, because its sequence or one of
   // its message ids has been stored.
   bool is_new(const batch::Header& header, ByteSpan batch);
+
+  VersionSkip& version_skip() { return version_skip_; }
+  // Moves the end of the log to where the next batch will begin.
+  Status skip_lost_versions() {
+    return version_skip_.is_required() ? version_skip_.append_gaps(partition_, core_) : Status{};
+  }
 
   void committed();
   // What came of the batch with this token: the log's core says it, where there are other copies.
@@ -81,6 +88,7 @@ class ProduceQueue {
   std::uint64_t next_token_ = 1;
   MainEpoch retries_epoch_ = 1;  // the first epoch has no predecessor whose batches are retried
   std::unique_ptr<ReorderedRetries> retries_;
+  VersionSkip version_skip_;
 };
 
 }  // namespace andyx::server

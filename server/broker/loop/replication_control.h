@@ -26,6 +26,8 @@ class ReplicationControl {
                          const ComparisonVerdict& verdict) = 0;
   // Records a loss in the metadata. The report may be lost; repeat it until the image shows it.
   virtual void report_discarded(TopicId topic, std::uint32_t index, DiscardedRange range) = 0;
+  // Records that the topic has outputs. This may be lost too.
+  virtual void report_outputs(TopicId /*topic*/) {}
   // For the next heartbeat: this node cannot pull the partition from its main, or can again.
   virtual void pulls_failing(PartitionId partition, bool failing) = 0;
   // The same: this node's copy of it has damage that is not repaired, or has no more.

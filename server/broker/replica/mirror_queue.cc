@@ -1,5 +1,7 @@
 #include "server/broker/replica/mirror_queue.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cassert>
 #include <utility>
@@ -14,6 +16,18 @@
 #include "server/core/metadata/effective.h"
 
 namespace andyx::server {
+
+void note_end_of_copy(Partition& partition) {
+  CursorLog& notes = partition.cursor_log();
+  const std::string& note = notes.note().bytes;
+  if (partition.topic().effective.read_only || !note.starts_with(kMirrorNoteStart) ||
+      !mirror_note_value(note, "promoted_end").empty() ||
+      !mirror_note_value(note, kWritableEndKey).empty())
+    return;
+  notes.set_note({notes.note_version() + 1,
+                  fmt::format("{}{}={}\n", note, kWritableEndKey, partition.core().end_offset())});
+  notes.prove_main([](const Status&) {});  // If this fails, the next record carries the note.
+}
 
 MirrorQueue::Entry MirrorQueue::take_first(std::list<Entry>& entries) {
   Entry first = std::move(entries.front());

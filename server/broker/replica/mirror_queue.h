@@ -44,6 +44,11 @@ struct MirrorState {
   std::uint64_t accepted_gaps = 0;
 };
 
+// Records where the copy ends if the topic is writable although mirror promote has not ended it.
+// Otherwise, new messages would hide the records that only the source has. The partition must be
+// serving.
+void note_end_of_copy(Partition& partition);
+
 class MirrorQueue {
  public:
   // Identifies this queue's requests in the replicated log. Producers count their tokens from 1.

@@ -146,6 +146,12 @@ Result<std::shared_ptr<Partition>> Partition::open(LoopReplicas& owner, LoopSubs
       if (index && index->head.seed != 0) partition->keys();
     }
   }
+  // The metadata learns of a copy only at feature level 5, and only if there is a controller.
+  if (topic->effective.key_index) {
+    const auto copied_back_us = read_copied_back_us(shard);
+    ANDYX_TRY(copied_back_us);
+    partition->produce_queue_.version_skip().require(*copied_back_us);
+  }
   partition->apply_topic(topic);
   if (!shared.logs.replication.disk_trust.opens_confirmed(record.partition_id)) {
     partition->log_.distrust();
@@ -168,6 +174,9 @@ void Partition::apply_topic(const std::shared_ptr<const Topic>& topic) {
   retention_.set_policy(topic->effective.retention);
   if (compaction_.apply_settings() || retention_.active() || joining_replica() != 0) watch();
   if (keys_ || topic->effective.key_index) keys().settings_changed();
+  if (topic->effective.key_index)
+    produce_queue_.version_skip().require(lost_period_of(*topic).until_us);
+  if (serving_ && is_mirrored()) note_end_of_copy(*this);
 }
 
 // ---- Batches on their way to storage ----
@@ -591,7 +600,10 @@ void Partition::become_main() {
               {{"partition", describe()}, {"epoch", record_.main_epoch}});
   }
   log_.lead(record_);
-  if (awaited != 0 && log_.main() != nullptr) log_.give_up_waiting(awaited);
+  if (awaited != 0 && log_.main() != nullptr) {
+    log_.give_up_waiting(awaited);
+    produce_queue_.version_skip().require(net::wall_time_us());
+  }
   cursor_log_.lead(internal_record());
   if (!cursor_log_.loaded()) cursor_log_.load();
   serve_if_ready();
@@ -611,6 +623,7 @@ void Partition::serve_if_ready() {
   serving_ = true;
   watch();
   subscriptions_.serve(cursor_log_.take_content());
+  if (is_mirrored()) note_end_of_copy(*this);
 }
 
 void Partition::step_down() {

@@ -90,6 +90,10 @@ void NodeReplication::report_discarded(TopicId topic, std::uint32_t index, Disca
   controller_.propose(ReportDiscardedCommand{topic, index, range}, [](const Status&) {});
 }
 
+void NodeReplication::report_outputs(TopicId topic) {
+  controller_.propose(NoteOutputsCommand{topic}, [](const Status&) {});
+}
+
 void NodeReplication::pulls_failing(PartitionId partition, bool failing) {
   note(failing_, partition, failing);
 }

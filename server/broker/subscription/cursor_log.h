@@ -109,6 +109,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   // Replaces the mirror's note. Every record carries it until one is committed, which prove_main()
   // waits for. After that, only snapshots do.
   void set_note(MirrorNote note) { note_ = std::move(note); }
+  const MirrorNote& note() const { return note_; }
   std::uint64_t note_version() const { return note_.version; }
   const MirrorNote& committed_note() const { return committed_note_; }
 

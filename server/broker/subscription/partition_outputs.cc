@@ -4,10 +4,12 @@
 #include <utility>
 
 #include "server/base/log.h"
+#include "server/broker/loop/replication_control.h"
 #include "server/broker/memory/waiting_memory.h"
 #include "server/broker/subscription/internal_producer.h"
 #include "server/broker/subscription/subscribed_log.h"
 #include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/output_sources.h"
 
 namespace andyx::server {
 namespace {
@@ -88,8 +90,20 @@ void PartitionOutputs::close(const Error& reason) {
   for (Waiter& waiter : std::exchange(waiters_, {})) waiter.done(std::unexpected(reason));
 }
 
+// The record makes a deletion of the topic wait for its unavailable partitions.
+void PartitionOutputs::report_outputs() {
+  CoreLoop& loop = partition_.loop();
+  const std::uint64_t now_ms = loop.net_loop().now_ms();
+  if (now_ms < next_report_ms_ || loop.node().replication == nullptr) return;
+  next_report_ms_ = now_ms + kRetryOutputsMs;
+  if (loop.image().feature_level >= FeatureLevel::kVersion070 &&
+      !has_had_outputs(partition_.topic()))
+    loop.node().replication->report_outputs(partition_.topic_id());
+}
+
 void PartitionOutputs::send() {
   CoreLoop& loop = partition_.loop();
+  if (core_.pending_bytes() > 0) report_outputs();
   for (Outbox::Run& run : core_.take_runs()) {
     watched_[run.target].begin(partition_.loop(), {&problems::kOutputsStalled,
                                                    "write outputs from",

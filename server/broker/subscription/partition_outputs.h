@@ -46,6 +46,7 @@ class PartitionOutputs {
   void close(const Error& reason);
 
  private:
+  void report_outputs();
   void send();
   void trim_later();
   void sent(const OutputTarget& target, const Status& stored);
@@ -53,6 +54,7 @@ class PartitionOutputs {
   SubscribedLog& partition_;
   Outbox core_;
   MemoryCharge memory_;
+  std::uint64_t next_report_ms_ = 0;
   std::map<OutputTarget, WatchedWork> watched_;  // the targets that have a run
   std::vector<Waiter> waiters_;                  // oldest first; await() bounds them
   bool rewrites_ = false;                        // change_lost() has set a deadline

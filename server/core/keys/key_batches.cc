@@ -33,7 +33,9 @@ KeyBatch list_keys(batch::BatchEditor& editor, std::uint64_t seed, const KeyPlac
                 .is_lost = header.lost()};
   if (header.is_marker())
     keys.marker = header.is_abort_marker() ? KeyBatch::Marker::kAbort : KeyBatch::Marker::kCommit;
-  if (header.producer_id >= kRedriveProducers) return keys;
+  if (header.producer_id >= kRedriveProducers &&
+      header.append_time_us >= placement.redriven_until_us)
+    return keys;
   keys.rows.reserve(editor.records().size());
   for (const batch::RecordKey& record : editor.records()) {
     if (record.key.empty() || record.offset < from || record.offset >= to) continue;

@@ -35,6 +35,7 @@ struct KeyPlacement {
   std::uint32_t partition = 0, partitions = 1;
   batch::Partitioner partitioner{};
   std::uint8_t known_misfits = 0;  // other partitioners that list_keys() need not try
+  TimeUs redriven_until_us = 0;    // see redriven_keys_until_us()
 
   bool holds(std::string_view key) const {
     return partitions == 1 || batch::partition_of_key(key, partitions, partitioner) == partition;
@@ -42,7 +43,7 @@ struct KeyPlacement {
 };
 
 // Returns the keys of the batch that the editor has open, within [from, to). A redriven batch has
-// none, just as it supersedes nothing in compaction.
+// none, just as it supersedes nothing in compaction, unless version 0.5.0 may have indexed it.
 KeyBatch list_keys(batch::BatchEditor& editor, std::uint64_t seed, const KeyPlacement& placement,
                    Offset from = 0, Offset to = kNoOffset);
 

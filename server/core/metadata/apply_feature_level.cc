@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "server/core/metadata/apply_commands.h"
+#include "server/core/metadata/key_versions.h"
 
 namespace andyx::server {
 namespace {
@@ -34,7 +35,7 @@ Status require_feature_level(const Image& image, FeatureLevel needed, std::strin
       "Upgrade all nodes, and start or remove those that are offline. The feature level then rises automatically, or with --hold-upgrade, when you run andyx-cli cluster upgrade finish.");
 }
 
-Outcome RaiseFeatureLevelCommand::apply(Image& image, TimeUs) const {
+Outcome RaiseFeatureLevelCommand::apply(Image& image, TimeUs time_us) const {
   if (level <= image.feature_level) return {};
   std::vector<SetProposal::Member> registered;
   for (const NodeRecord& node : image.nodes) registered.push_back({node.id, node.incarnation});
@@ -43,6 +44,7 @@ Outcome RaiseFeatureLevelCommand::apply(Image& image, TimeUs) const {
                    "not every registered node has reported support for feature level " +
                        level_text(level) + " since it last started");
   }
+  end_redriven_keys(image, level, time_us);
   image.feature_level = level;
   return {};
 }

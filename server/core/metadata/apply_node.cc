@@ -1,10 +1,13 @@
 #include <algorithm>
+#include <map>
+#include <set>
 #include <utility>
 
 #include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/metadata/deleted_topics.h"
+#include "server/core/metadata/key_versions.h"
 #include "server/core/metadata/lineage.h"
 #include "server/core/metadata/removed_nodes.h"
 #include "server/core/metadata/replacement.h"
@@ -20,8 +23,10 @@ namespace {
 // the old one may still have had in memory can never be taken for what the new one writes. One that
 // lost what was durable leaves the in-sync sets; but not where a partition lives on it alone, by
 // the wish of who created it.
-void take_incarnation(Image& image, const RegisterNodeCommand& command, bool outdated) {
+void take_incarnation(Image& image, const RegisterNodeCommand& command, bool outdated,
+                      TimeUs time_us) {
   const NodeId node = command.node_id;
+  std::map<TopicId, TimeUs> older_states;
   const auto lives_here_alone = [&image, node](const Topic& topic,
                                                const ReplicationRecord& record) {
     const auto only = [node](NodeId other) { return other == node; };
@@ -32,23 +37,31 @@ void take_incarnation(Image& image, const RegisterNodeCommand& command, bool out
            std::ranges::all_of(record.in_sync, only) && std::ranges::all_of(record.eligible, only);
   };
   change_partitions(image, node, [&](const Topic& topic, ReplicationRecord& record) {
-    const bool intact = (command.intact && !outdated) || lives_here_alone(topic, record);
+    const bool is_complete = command.intact && !outdated;
+    const bool intact = is_complete || lives_here_alone(topic, record);
+    if (topic.effective.key_index && intact) {
+      TimeUs& until_us = older_states[topic.id];
+      until_us = std::max(until_us, is_complete ? command.copied_back_us : time_us);
+    }
     node_registered(record, node, command.incarnation, intact);
   });
+  for (const auto& [topic, until_us] : older_states) note_older_state(image, topic, until_us);
 }
 
 // The node's replicas start empty. If one was the last with all messages, the partition continues
 // from another replica that is online, or empty if it has no other replica.
-void take_empty_disk(Image& image, const RegisterNodeCommand& command) {
+void take_empty_disk(Image& image, const RegisterNodeCommand& command, TimeUs time_us) {
   const NodeId node = command.node_id;
-  change_partitions(image, node, [&](const Topic&, ReplicationRecord& record) {
+  std::set<TopicId> outdated;
+  change_partitions(image, node, [&](const Topic& topic, ReplicationRecord& record) {
     node_registered(record, node, command.incarnation, false);
     if (record.main != 0 || !record.eligible.empty()) return;
     const auto best = std::ranges::find_if(record.replicas, [&](const ReplicaMember& member) {
       return member.alive && (member.node != node || record.replicas.size() == 1);
     });
-    if (best != record.replicas.end()) static_cast<void>(force_main(record, best->node));
+    if (best != record.replicas.end() && force_main(record, best->node)) outdated.insert(topic.id);
   });
+  for (const TopicId topic : outdated) note_older_state(image, topic, time_us);
 }
 
 // The same incarnation, after its session was given up.
@@ -210,10 +223,10 @@ Outcome RegisterNodeCommand::apply(Image& image, TimeUs time_us) const {
     skip_topic_ids(image, time_us);
     if (checks_disks(image) && new_peer) node.peer_life = std::max(peer_life, known->peer_life + 1);
     if (known->disk_id != disk_id)
-      take_empty_disk(image, *this);
+      take_empty_disk(image, *this, time_us);
     else
-      take_incarnation(image, *this,
-                       checks_disks(image) && is_outdated(starts, known->incarnation));
+      take_incarnation(image, *this, checks_disks(image) && is_outdated(starts, known->incarnation),
+                       time_us);
   } else if (const auto removed = last_removed_node(image, node_id)) {
     // The other peers still know the removed node's peer by its disk.
     node.peer_life = std::max(peer_life, removed->peer_life + 1);

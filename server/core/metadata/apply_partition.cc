@@ -1,11 +1,13 @@
 // Who is in a partition's in-sync set, and who is main.
 #include <array>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "protocol/base/count_text.h"
 #include "server/core/metadata/apply_partitions.h"
+#include "server/core/metadata/key_versions.h"
 #include "server/core/metadata/successors.h"
 #include "server/core/replication/record_rules.h"
 
@@ -18,11 +20,20 @@ Status elect_another(const Image& image, ReplicationRecord& record) {
   return elect_main(record, record.main);
 }
 
-Outcome apply_to_record(Image& image, const auto& command) {
+// Returns whether a replica that may lack committed messages has become the main.
+bool elects_outdated(const PartitionRecord& before, const PartitionRecord& after) {
+  return after.main != 0 && after.main_epoch != before.main_epoch &&
+         !holds(before.in_sync, after.main) && !holds(before.eligible, after.main);
+}
+
+Outcome apply_to_record(Image& image, const auto& command, TimeUs time_us) {
   auto record = record_after(image, command);
   if (!record) return {.status = std::unexpected(record.error())};
-  if (*record != image.partition({command.topic_id, command.partition}))
-    put_partition(image, command.topic_id, std::move(*record));
+  const PartitionRecord& before = image.partition({command.topic_id, command.partition});
+  if (*record == before) return {};
+  const bool loses_messages = elects_outdated(before, *record);
+  put_partition(image, command.topic_id, std::move(*record));
+  if (loses_messages) note_older_state(image, command.topic_id, time_us);
   return {};
 }
 
@@ -94,7 +105,7 @@ Result<PartitionRecord> record_after(const Image& image, const ChangeInSyncComma
   return changed;
 }
 
-Outcome ReportDiscardedCommand::apply(Image& image, TimeUs) const {
+Outcome ReportDiscardedCommand::apply(Image& image, TimeUs time_us) const {
   if (auto status = require_feature_level(image, FeatureLevel::kSafeDefaults,
                                           "a report of discarded messages");
       !status)
@@ -105,8 +116,10 @@ Outcome ReportDiscardedCommand::apply(Image& image, TimeUs) const {
     return refused(ErrorCode::kBadArgument,
                    "a report of discarded messages needs an epoch and at least one offset");
   PartitionRecord changed = *found->record;
+  const bool is_new = !changed.discarded.covers(range);
   changed.discarded.add(range);
   put_partition(image, topic_id, std::move(changed));
+  if (is_new) note_older_state(image, topic_id, time_us);
   return {};
 }
 
@@ -166,33 +179,35 @@ Result<PartitionRecord> record_after(const Image& image, const LoseReplicaComman
   return changed;
 }
 
-Outcome ChangeInSyncCommand::apply(Image& image, TimeUs) const {
-  return apply_to_record(image, *this);
+Outcome ChangeInSyncCommand::apply(Image& image, TimeUs time_us) const {
+  return apply_to_record(image, *this, time_us);
 }
 
-Outcome ElectMainCommand::apply(Image& image, TimeUs) const {
-  return apply_to_record(image, *this);
+Outcome ElectMainCommand::apply(Image& image, TimeUs time_us) const {
+  return apply_to_record(image, *this, time_us);
 }
 
-Outcome ChangeReplicasCommand::apply(Image& image, TimeUs) const {
-  return apply_to_record(image, *this);
+Outcome ChangeReplicasCommand::apply(Image& image, TimeUs time_us) const {
+  return apply_to_record(image, *this, time_us);
 }
 
-Outcome LoseReplicaCommand::apply(Image& image, TimeUs) const {
-  return apply_to_record(image, *this);
+Outcome LoseReplicaCommand::apply(Image& image, TimeUs time_us) const {
+  return apply_to_record(image, *this, time_us);
 }
 
-Outcome ChangePartitionsCommand::apply(Image& image, TimeUs) const {
+Outcome ChangePartitionsCommand::apply(Image& image, TimeUs time_us) const {
   Status status = require_feature_level(image, FeatureLevel::kLongRunning, "a batch of changes");
   // A copy of the image would share its pages again, so a rejection is undone from this list.
   std::vector<std::pair<TopicId, PartitionRecord>> replaced;
   replaced.reserve(in_sync.size() + elections.size() + replicas.size() + losses.size());
+  std::set<TopicId> outdated;
   const auto apply_one = [&](TopicId topic, Result<PartitionRecord> record) {
     if (!record) {
       status = std::unexpected(std::move(record.error()));
       return;
     }
     replaced.emplace_back(topic, image.partition({topic, record->index}));
+    if (elects_outdated(replaced.back().second, *record)) outdated.insert(topic);
     put_partition(image, topic, std::move(*record));
   };
   const auto apply_all = [&](const auto& commands) {
@@ -206,7 +221,9 @@ Outcome ChangePartitionsCommand::apply(Image& image, TimeUs) const {
   apply_all(losses);
   for (; !status && !replaced.empty(); replaced.pop_back())
     put_partition(image, replaced.back().first, std::move(replaced.back().second));
-  return {.status = status};
+  if (!status) return {.status = status};
+  for (const TopicId topic : outdated) note_older_state(image, topic, time_us);
+  return {};
 }
 
 }  // namespace andyx::server

@@ -9,6 +9,7 @@
 #include "server/core/metadata/backup_records.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
+#include "server/core/metadata/kept_policy.h"
 #include "server/core/metadata/name_owners.h"
 #include "server/core/metadata/protection.h"
 
@@ -118,6 +119,15 @@ Status change_retention_limits(OwnSettings& own, const RetentionPolicy& inherite
 OwnSettings own_of(const Image& image, const LevelPath& path) {
   if (path.level == Level::kTopic) return image.find_topic(path.topic_name())->own;
   return image.scopes.find(path)->own;
+}
+
+// Applies `change`, and also applies it to the settings that a topic would have without protection.
+template <typename Change>
+Result<OwnSettings> changed_settings(const OwnSettings& before, Change change) {
+  Result<OwnSettings> own = change(before);
+  if (own && has_kept_policy(before))
+    set_unprotected_settings(*own, change(unprotected_settings(before)).value_or(*own));
+  return own;
 }
 
 // The level is there.
@@ -284,7 +294,9 @@ Outcome ConfigureTopicCommand::apply(Image& image, TimeUs) const {
     return {.status = status};
   const auto topic = image.find_topic(topic_id);
   if (!topic) return unknown_topic(topic_id);
-  auto own = configured(image, topic->name, topic->own, config);
+  auto own = changed_settings(topic->own, [&](const OwnSettings& before) {
+    return configured(image, topic->name, before, config);
+  });
   if (!own) return {.status = std::unexpected(own.error())};
   return {.status = put_settings(image, LevelPath::of(topic->name), std::move(*own))};
 }
@@ -298,7 +310,9 @@ Outcome SetSettingsCommand::apply(Image& image, TimeUs) const {
     if (!valid) return {.status = std::unexpected(valid.error())};
   }
   if (!where) return {.status = std::unexpected(where.error())};
-  auto own = with_settings(image, own_of(image, *where), settings, *where);
+  auto own = changed_settings(own_of(image, *where), [&](const OwnSettings& before) {
+    return with_settings(image, before, settings, *where);
+  });
   if (!own) return {.status = std::unexpected(own.error())};
   return {.status = put_settings(image, *where, std::move(*own), unused_topic)};
 }
@@ -307,9 +321,13 @@ Outcome SetRetentionCommand::apply(Image& image, TimeUs) const {
   if (path == kClusterPath) return {.status = set_default_retention(image, policy)};
   const auto where = existing(image, path);
   if (!where) return {.status = std::unexpected(where.error())};
-  OwnSettings own = own_of(image, *where);
-  if (auto valid = replace_retention(own, policy); !valid) return {.status = valid};
-  return {.status = put_policy(image, *where, std::move(own), unused_topic)};
+  auto own =
+      changed_settings(own_of(image, *where), [this](OwnSettings changed) -> Result<OwnSettings> {
+        ANDYX_TRY(replace_retention(changed, policy));
+        return changed;
+      });
+  if (!own) return {.status = std::unexpected(own.error())};
+  return {.status = put_policy(image, *where, std::move(*own), unused_topic)};
 }
 
 }  // namespace andyx::server

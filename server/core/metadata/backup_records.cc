@@ -8,6 +8,7 @@
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/command.h"
+#include "server/core/metadata/key_versions.h"
 
 namespace andyx::server {
 namespace {
@@ -92,6 +93,7 @@ Outcome RestoreTopicCommand::apply(Image& image, TimeUs time_us) const {
   Topic topic = *image.find_topic(create.name);
   topic.own.values.emplace(kRestoreSourceKey, fmt::format("{} {}", backup, source));
   if (!topic.effective.compaction.enabled()) note_remote_messages(topic);
+  note_restored_state(image, topic);
   for (PartitionRecord partition : topic.partitions().records()) {
     partition.main_epoch = std::max(partition.main_epoch, main_epoch);
     topic.put_partition(std::move(partition));

@@ -54,8 +54,9 @@ struct RegisterNodeCommand {
   // The incarnations of the data directory's latest starts, oldest first. They show whether the
   // directory is older than the node's last registered start.
   std::vector<std::uint64_t> starts{};
-  bool empty = false;     // the data directory is new, and may replace a lost one
-  bool new_peer = false;  // it has no Raft store, so it needs a peer_life that was never used
+  bool empty = false;         // the data directory is new, and may replace a lost one
+  bool new_peer = false;      // it has no Raft store, so it needs a peer_life that was never used
+  TimeUs copied_back_us = 0;  // when the directory last turned out to be a copy; see key_versions.h
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 // Sets the zone of a node that registered before the cluster supported zones.
@@ -536,6 +537,13 @@ struct MuteProblemsCommand {
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
+// Records that a consumer of the topic has acknowledged a message with outputs.
+struct NoteOutputsCommand {
+  TopicId topic_id = 0;
+  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
 // These three fail with kSchemaConflict if the registry is no longer as it was checked.
 struct RegisterSchemaCommand {
   SubjectRevision checked{};
@@ -576,7 +584,7 @@ struct Command
             ConfigureGroupCommand, AssignReplicasCommand, ConfigureClusterCommand,
             SetClientQuotasCommand, LoseReplicaCommand, ChangePartitionsCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
-            ConfigureSubjectCommand, SalvageTopicCommand, MuteProblemsCommand> {
+            ConfigureSubjectCommand, SalvageTopicCommand, MuteProblemsCommand, NoteOutputsCommand> {
   using OneOf::OneOf;
 };
 
@@ -596,7 +604,8 @@ struct Wish
             CreateAclsCommand, DeleteAclsCommand, ConfigureGroupCommand, AssignReplicasCommand,
             ConfigureClusterCommand, SetClientQuotasCommand, LoseReplicaCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
-            ConfigureSubjectCommand, CatchUpProposal, SalvageTopicCommand, MuteProblemsCommand> {
+            ConfigureSubjectCommand, CatchUpProposal, SalvageTopicCommand, MuteProblemsCommand,
+            NoteOutputsCommand> {
   using OneOf::OneOf;
 };
 

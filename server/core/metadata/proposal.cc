@@ -7,6 +7,7 @@
 #include "protocol/base/try.h"
 #include "server/core/metadata/apply.h"
 #include "server/core/metadata/effective.h"
+#include "server/core/metadata/output_sources.h"
 #include "server/core/metadata/placement.h"
 #include "server/core/metadata/subscription_rules.h"
 #include "server/core/metadata/unknown_node.h"
@@ -234,6 +235,10 @@ class Resolver {
     return unless(
         is(command.node_id, [&](const NodeRecord& node) { return node.draining == command.on; }),
         command);
+  }
+  Result<Resolved> operator()(const NoteOutputsCommand& command) const {
+    const auto topic = image_.find_topic(command.topic_id);
+    return unless(topic && has_had_outputs(*topic), command);
   }
   Result<Resolved> operator()(const PauseBalancingCommand& command) const {
     return unless(image_.balancing_paused == command.on, command);

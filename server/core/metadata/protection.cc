@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <string>
+#include <vector>
 
 #include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/lifetime.h"
@@ -10,6 +12,8 @@
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
+#include "server/core/metadata/kept_policy.h"
+#include "server/core/metadata/schema_registry.h"
 
 namespace andyx::server {
 namespace {
@@ -38,23 +42,10 @@ constexpr std::string_view kMovedKeysAdvice =
     "Copy the messages to a new topic, because existing keys would no longer be found. If the topic "
     "is empty, turn key-index off, make the change, and turn it on again. To turn it off, run";
 
-constexpr std::string_view kTombstoneSetting = "tombstone-retention-ms";
-
-// Ignores read-only, or a policy could become stricter while it is suspended.
-MessageLifetime lifetime_of(const Image& image, const Topic& topic) {
-  const CompactionSettings& compaction = topic.effective.compaction;
-  RetentionPolicy policy = topic.effective.retention;
-  if (topic.effective.read_only && compaction.policy != CleanupPolicy::kCompact) {
-    const auto inherited = inherited_retention(image, topic.name, topic.own);
-    policy = topic.own.retention.value_or(inherited ? inherited->policy : RetentionPolicy{});
-  }
-  return {policy.soft_ms,       policy.hard_ms,        policy.size_bytes,
-          compaction.enabled(), compaction.min_lag_ms, compaction.tombstone_retention_ms};
-}
-
 // Gives `topic`, which is from `after`, the values that it needs to keep the lifetime of `was`.
+// This is the rule of feature level 4, at which they end the topic's inheritance.
 void restore_lifetime(const Image& before, const Topic& was, const Image& after, Topic& topic) {
-  const MessageLifetime kept = lifetime_of(before, was);
+  const MessageLifetime kept = lifetime_of(before, was).messages;
   const auto keep = [&](std::string_view key, std::string value) {
     topic.own.values.insert_or_assign(std::string(key), std::move(value));
   };
@@ -63,15 +54,43 @@ void restore_lifetime(const Image& before, const Topic& was, const Image& after,
     keep(setting::kCleanupPolicy, found ? found->value : "delete");
     set_effective(after, topic, effective_settings(after, topic));
   }
-  const ShortenedLifetime shorter = compare_lifetimes(kept, lifetime_of(after, topic));
+  const ShortenedLifetime shorter = compare_lifetimes(kept, lifetime_of(after, topic).messages);
   if (shorter.compaction_lag)
     keep(setting::kMinCompactionLagMs, std::to_string(kept.min_compaction_lag_ms));
-  if (shorter.tombstones) keep(kTombstoneSetting, std::to_string(kept.tombstone_retention_ms));
+  if (shorter.tombstones)
+    keep(setting::kTombstoneRetentionMs, std::to_string(kept.tombstone_retention_ms));
   if (topic.effective.retention_start_ms < was.effective.retention_start_ms)
-    keep("retention-start", std::to_string(was.effective.retention_start_ms));
+    keep(setting::kRetentionStart, std::to_string(was.effective.retention_start_ms));
   if (shorter.by_retention())
     topic.own.retention = RetentionPolicy{kept.soft_ms, kept.hard_ms, kept.size_bytes};
   set_effective(after, topic, effective_settings(after, topic));
+}
+
+// Returns whether the subject can be the name of a record: it is a qualified name, or one of its
+// schemas mentions it.
+bool is_record_name(const SchemaRegistry& registry, const std::string& name_space,
+                    const std::string& subject) {
+  if (subject.contains('.') && !subject.contains('-')) return true;
+  return std::ranges::any_of(
+      registry.versions_of(name_space, subject, true), [&](const VersionRecord* version) {
+        const SchemaRecord* const schema = registry.find_schema(name_space, version->id);
+        return schema == nullptr || schema->text.contains(subject);
+      });
+}
+
+// Keeps the topics whose serializers can use a subject that is not named after a topic's keys or
+// values. Such a subject is called TOPIC-RECORD or RECORD, and a topic that has the subject
+// TOPIC-value does not use the second form.
+void keep_users_of_record(const SchemaRegistry& registry, const std::string& name_space,
+                          const std::string& subject, std::vector<const Topic*>& topics) {
+  const bool is_record = is_record_name(registry, name_space, subject);
+  std::erase_if(topics, [&](const Topic* topic) {
+    std::string name = topic->name.topic;
+    if (is_dead_letter_topic(name))
+      name.resize(name.size() - std::string_view(kDeadLetterSuffix).size());
+    return !subject.starts_with(name + '-') &&
+           (!is_record || !registry.versions_of(name_space, name + "-value", false, 1).empty());
+  });
 }
 
 }  // namespace
@@ -99,7 +118,9 @@ Status check_unprotected_subject(const Image& image, const std::string& name_spa
     name.topic += kDeadLetterSuffix;
     users.push_back(image.find_topic(name).get());
   } else {
-    users = topics_of(image, *component);  // The subject may be named after a record.
+    users = topics_of(image, *component);
+    if (image.feature_level >= FeatureLevel::kVersion070)
+      keep_users_of_record(*image.schemas, name_space, subject, users);
   }
   for (const Topic* topic : users) {
     if (topic == nullptr || !topic->effective.is_protected) continue;
@@ -116,31 +137,44 @@ Status keep_protected_lifetimes(const Image& before, Image& after, const LevelPa
   if (before.feature_level < FeatureLevel::kVisibleProblems) return {};
   std::vector<std::shared_ptr<const Topic>> kept;
   for (const Topic* topic : topics_of(after, path)) {
-    if (!topic->effective.is_protected || topic->id == unused_topic) continue;
+    if (!topic->effective.is_protected && !has_kept_policy(topic->own)) continue;
     const auto was = before.find_topic(topic->id);
-    if (!was->effective.is_protected ||
-        (!compare_lifetimes(lifetime_of(before, *was), lifetime_of(after, *topic)).any() &&
-         topic->effective.retention_start_ms >= was->effective.retention_start_ms))
-      continue;
-    if (path.level == Level::kTopic) {
+    const bool is_weakened = topic->effective.is_protected && was->effective.is_protected &&
+                             topic->id != unused_topic &&
+                             lifetime_of(after, *topic).is_shorter_than(lifetime_of(before, *was));
+    if (!is_weakened && !has_kept_policy(topic->own)) continue;
+    if (is_weakened && path.level == Level::kTopic) {
       return rejected_by_setting(before, *was, ErrorCode::kProtected, setting::kProtected,
                                  "To allow stricter retention or compaction, run",
                                  "would delete its messages sooner, but is protected");
     }
     auto restored = std::make_shared<Topic>(*topic);
-    restore_lifetime(before, *was, after, *restored);
+    if (before.feature_level < FeatureLevel::kVersion070) {
+      restore_lifetime(before, *was, after, *restored);
+    } else {
+      restored->own = settings_that_keep(
+          after, *topic, is_weakened ? lifetime_of(before, *was) : lifetime_of(after, *topic));
+      if (restored->own == topic->own) continue;
+      set_effective(after, *restored, effective_settings(after, *restored));
+    }
     kept.push_back(std::move(restored));
   }
   put_topics(after, std::move(kept));
   return {};
 }
 
-bool has_kept_lifetime(const Topic& before, const Topic& after) {
+bool has_kept_lifetime(const Image& before, const Topic& was, const Image& after, const Topic& is) {
+  if (after.feature_level >= FeatureLevel::kVersion070) {
+    if (!has_kept_policy(is.own)) return false;
+    const TopicLifetime earlier = unprotected_lifetime_of(before, was);
+    const TopicLifetime later = unprotected_lifetime_of(after, is);
+    return later.is_shorter_than(earlier) || earlier.is_shorter_than(later);
+  }
   const auto has_gained = [&](std::string_view key) {
-    return after.own.values.contains(key) && !before.own.values.contains(key);
+    return is.own.values.contains(key) && !was.own.values.contains(key);
   };
-  return (after.own.retention && !before.own.retention) || has_gained(setting::kCleanupPolicy) ||
-         has_gained(setting::kMinCompactionLagMs) || has_gained(kTombstoneSetting);
+  return (is.own.retention && !was.own.retention) || has_gained(setting::kCleanupPolicy) ||
+         has_gained(setting::kMinCompactionLagMs) || has_gained(setting::kTombstoneRetentionMs);
 }
 
 Status check_writable(const Image& image, const Topic& topic) {

@@ -26,12 +26,12 @@ Status check_unprotected_subject(const Image& image, const std::string& name_spa
 // From feature level 4, keeps a change of `path` from shortening the lifetime of messages in topics
 // that are protected both before and after it. If `path` is such a topic, other than
 // `unused_topic`, this returns kProtected. If it is a scope, those topics get their previous values
-// as their own in `after`.
+// as their own in `after`, which from level 5 are only a minimum (kept_policy.h).
 Status keep_protected_lifetimes(const Image& before, Image& after, const LevelPath& path,
                                 TopicId unused_topic);
 
-// Returns whether the topic has gained one of the own values that the previous function gives it.
-bool has_kept_lifetime(const Topic& before, const Topic& after);
+// Returns whether the previous function has held back a part of the change between the two images.
+bool has_kept_lifetime(const Image& before, const Topic& was, const Image& after, const Topic& is);
 
 // Returns kTopicReadOnly if the topic rejects producers.
 Status check_writable(const Image& image, const Topic& topic);

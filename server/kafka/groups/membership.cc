@@ -60,6 +60,9 @@ void respond_to_join(Exchange& exchange, std::string member_id, Result<GroupJoin
 void respond_to_sync(Exchange& exchange, Result<GroupSyncResult> result) {
   wire::SyncGroupResponse response;
   response.error_code = result ? group_error_code(result->error) : group_error_code(result.error());
+  // Java consumers throw on this code here. They join again after the other one.
+  if (response.error_code == wire::ErrorCode::kCoordinatorLoadInProgress)
+    response.error_code = wire::ErrorCode::kRebalanceInProgress;
   if (response.error_code == wire::ErrorCode::kNone) {
     response.protocol_type = std::move(result->protocol_type);
     response.protocol_name = std::move(result->protocol);

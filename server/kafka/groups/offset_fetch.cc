@@ -113,8 +113,10 @@ class GroupFetch {
     if (session == nullptr) return;
     if (!offsets) {
       result_->error_code = group_error_code(offsets.error());
-      if (require_stable_ && (result_->error_code == wire::ErrorCode::kNotCoordinator ||
-                              result_->error_code == wire::ErrorCode::kCoordinatorNotAvailable))
+      // Java consumers before 3.9 throw on this code (KAFKA-17279).
+      if (result_->error_code == wire::ErrorCode::kCoordinatorNotAvailable)
+        result_->error_code = wire::ErrorCode::kNotCoordinator;
+      if (require_stable_ && result_->error_code == wire::ErrorCode::kNotCoordinator)
         mark_unstable();
       else if (exchange.version() >= kFirstFetchWithGroupError)
         result_->topics.clear();

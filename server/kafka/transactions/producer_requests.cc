@@ -47,7 +47,11 @@ void ask_coordinator(ExchangePtr exchange, Writer admitted, TransactionRequest r
       exchange->version() >=
       (request.kind == RequestKind::kInit ? kInitFencedVersion : kOtherFencedVersion);
   if (!request.raises_epoch) request.connection = exchange->session()->id();
-  auto done = [exchange = std::move(exchange), has_fenced,
+  // Before 3.7.1, Java's fenceProducers does not retry the usual code (KAFKA-16570).
+  const wire::ErrorCode busy = request.kind == RequestKind::kInit
+                                   ? wire::ErrorCode::kCoordinatorLoadInProgress
+                                   : wire::ErrorCode::kConcurrentTransactions;
+  auto done = [exchange = std::move(exchange), has_fenced, busy,
                make_response =
                    std::move(make_response)](const Result<TransactionGrant>& grant) mutable {
     if (grant) return exchange->respond(make_response(wire::ErrorCode::kNone, grant->producer));
@@ -57,8 +61,7 @@ void ask_coordinator(ExchangePtr exchange, Writer admitted, TransactionRequest r
     if (is_busy || error.code == ErrorCode::kLimitReached ||
         error.code == ErrorCode::kBadArgument || error.code == ErrorCode::kBadName)
       log_rejection(exchange, error);
-    exchange->respond(make_response(is_busy ? wire::ErrorCode::kConcurrentTransactions
-                                            : transaction_error_code(error, has_fenced),
+    exchange->respond(make_response(is_busy ? busy : transaction_error_code(error, has_fenced),
                                     TransactionProducer{}));
   };
   if (!admitted) return done(std::unexpected(admitted.error()));

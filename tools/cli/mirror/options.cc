@@ -132,7 +132,7 @@ void add_mirror_commands(CLI::App& app, Chosen& chosen, bool& wait_for_server) {
   add("verify", MirrorAction::kVerify, "Compare the copied records with the source's")
       .footer(
           "The exit status is 3 if there is a difference or a gap, if the copy has stopped, or if nothing\n"
-          "was compared.");
+          "has been copied yet.");
   add("groups", MirrorAction::kGroups, "Copy the offsets of consumer groups")
       .footer(
           "Example: andyx-cli mirror groups --source kafka:9092 --topics orders --groups billing");

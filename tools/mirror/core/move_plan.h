@@ -26,6 +26,7 @@ struct SourceGroups {
   GroupStates selected;           // those that consume the selected topics
   std::set<std::string> all_ids;  // including those that are not selected
   Obstacles obstacles;            // why groups or topics may be missing
+  std::vector<std::string> notes;
 
   // Returns the selected Kafka Streams application whose internal topic this is, or "".
   std::string application_of(const std::string& topic) const;

@@ -55,6 +55,7 @@ std::string encode_note(const Note& note) {
   if (note.late_end > 0) text += fmt::format("late_end={}\n", note.late_end);
   if (note.late_scan) text += fmt::format("late_scan={}\n", *note.late_scan);
   if (note.promoted_end) text += fmt::format("promoted_end={}\n", *note.promoted_end);
+  if (note.writable_end) text += fmt::format("{}={}\n", kWritableEndKey, *note.writable_end);
   if (note.problem == Problem::kNone) return text;
   text += fmt::format("problem={}\nproblem_offset={}\ndetail=", code_of(note.problem),
                       note.problem_offset);
@@ -84,6 +85,7 @@ std::optional<Note> decode_note(std::string_view text) {
     if (key == "late_end") note.late_end = leading_number<Offset>(value);
     if (key == "late_scan") note.late_scan = leading_number<Offset>(value);
     if (key == "promoted_end") note.promoted_end = leading_number<Offset>(value);
+    if (key == kWritableEndKey) note.writable_end = leading_number<Offset>(value);
     if (key == "doubt_end") note.doubt_end = leading_number<Offset>(value);
     if (key == "undelayed") note.undelayed_records = leading_number<std::uint64_t>(value);
     if (key == "reports") note.has_reports = true;

@@ -45,7 +45,8 @@ struct Note {
   bool has_reports = false;             // the cluster can expect them from the mirror
   std::string settings{};               // see fingerprints_of()
   Offset late_end = 0;  // the source's offset up to which append-late has stored the records
-  std::optional<Offset> late_scan{};  // from this offset here, it may have stored further ones
+  std::optional<Offset> late_scan{};     // from this offset here, it may have stored further ones
+  std::optional<Offset> writable_end{};  // where the copy ended when it was made writable by hand
 
   // Returns the epoch of the last offset of a copy that ends at `end`, or -1 if it is not known.
   std::int32_t last_epoch(Offset end) const { return end > epoch_start ? epoch : previous_epoch; }

@@ -25,7 +25,7 @@ inline constexpr Reason
     kTopicsHidden{"topics_hidden", "At the source, grant the mirror's user Describe on all topics."},
     kStreamsTopic{"streams_topic", "Do that for mirror run too, or leave the group out with --groups."},
     kTopicNotSelected{"topic_not_selected", "Add the topic to --topics, also for mirror run, or leave the group out with --groups."},
-    kGroupsHidden{"groups_hidden", "At the source, grant the mirror's user Describe on the cluster and on all topics, or list the groups in --groups without wildcards."},
+    kGroupsHidden{"groups_hidden", "At the source, grant the mirror's user Describe on all groups, or list the groups in --groups without wildcards."},
     kCoordinatorOffline{"coordinator_offline", "Start the source's offline brokers, and repeat the command."},
     kGroupUnreadable{"group_unreadable", "At the source, grant the mirror's user Describe on the group, or leave it out with --groups."},
     kGroupNotFound{"group_not_found", "Check --groups and --topics."},

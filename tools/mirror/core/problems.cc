@@ -51,14 +51,18 @@ Verdict assess(const TopicFacts& topic, const CopyState& copy,
   const std::string_view change = note ? change_of(topic, *note, source.has_value()) : "";
 
   if (note && (!topic.read_only || (copy.note && copy.note->promoted_end))) {
-    const Offset end =
-        copy.note ? std::max(copy.note->promoted_end.value_or(copy.end), copy.note->late_end) : 0;
+    const Offset end = copy.copied_end();
+    // Records that were appended later, or that are stored as a gap, are no longer new.
+    const Offset known_end = copy.note
+                                 ? std::max({end, copy.note->late_end,
+                                             std::min(copy.end, copy.note->gaps.abandoned.end)})
+                                 : 0;
     if (source && !change.empty())
       return {State::kPromoted, Problem::kSourceTopicChanged, std::string(change)};
-    if (!source || source->end <= end) return {.state = State::kPromoted};
-    return {
-        State::kPromoted, Problem::kSourceStillWritten,
-        fmt::format("the source ends at offset {}, but the copy ended at {}", source->end, end)};
+    if (!source || source->end <= known_end) return {.state = State::kPromoted};
+    return {State::kPromoted, Problem::kSourceStillWritten,
+            fmt::format("the source ends at offset {}, but the copy ended at {}", source->end,
+                        std::max(end, copy.note ? copy.note->late_end : 0))};
   }
   if (!change.empty()) return stopped(Problem::kSourceTopicChanged, change);
   if (!source) return {};

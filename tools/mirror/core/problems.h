@@ -25,6 +25,10 @@ struct CopyState {
   std::optional<MirrorReport> report{};
   std::string stall{};
 
+  // Returns the offset at which the copied records end, and those that were produced here begin.
+  Offset copied_end() const {
+    return note ? note->promoted_end.value_or(note->writable_end.value_or(end)) : 0;
+  }
   // Describes the offsets that the copy lacks, unless an operator has accepted all of them.
   std::string open_gaps() const {
     return note && note->gaps.count() != accepted_gaps ? note->gaps.text() : "";
@@ -73,10 +77,12 @@ void find_gaps(std::string_view topic_name, CopyState& copy, const SourceOffsets
 std::string_view remedy_of(Problem problem);
 
 // Returns whether the source can have removed a tombstone for a record of the copy, given that
-// compaction has removed a record that is not copied yet.
-inline bool may_have_missed_tombstone(std::int64_t complete_ms, std::int64_t now_ms,
-                                      std::int64_t tombstone_retention_ms) {
-  return tombstone_retention_ms >= 0 && now_ms - complete_ms > tombstone_retention_ms;
+// compaction has removed a record that is not copied yet. The source's setting is known only since
+// `watched_ms`, and can have had any value before.
+inline bool may_have_missed_tombstone(std::int64_t complete_ms, std::int64_t watched_ms,
+                                      std::int64_t now_ms, std::int64_t tombstone_retention_ms) {
+  return complete_ms < watched_ms ||
+         (tombstone_retention_ms >= 0 && now_ms - complete_ms > tombstone_retention_ms);
 }
 
 }  // namespace andyx::mirror

@@ -52,6 +52,7 @@ class GroupReader {
         add(reasons::kGroupNotFound, pattern,
             "no group with offsets on the topics matches " + pattern);
     }
+    note_missing_protocols();
     ANDYX_TRY(find_hidden());
     return std::move(found_);
   }
@@ -89,6 +90,9 @@ class GroupReader {
       has_states = has_states && !state.empty();
       const bool is_share = listed.protocol_type == "share" || listed.group_type == "share";
       found_.selected[listed.group_id] = {state != "Empty" && state != "Dead", is_share};
+      const std::string& type = listed.group_type;
+      if (!is_share && !type.empty() && type != "classic" && type != "consumer")
+        missing_protocols_[listed.group_id] = type;
       if (is_share)
         ANDYX_TRY(read_share_starts(broker, listed.group_id));
       else
@@ -225,6 +229,60 @@ class GroupReader {
     return {};
   }
 
+  void note_missing_protocols() {
+    for (const auto& [id, protocol] : missing_protocols_) {
+      if (!found_.selected.contains(id)) continue;
+      found_.notes.push_back(fmt::format(
+          "the group {} uses group.protocol={}, which this cluster lacks. Its offsets are copied, but its application needs group.protocol=classic here.",
+          note_text(id), note_text(protocol)));
+    }
+  }
+
+  // Kafka Streams stores its stream time in the metadata of each offset.
+  bool may_have_changelogs(const std::string& id, const GroupState& group) const {
+    const auto has_metadata = [](const auto& topic) {
+      return topic.second.empty() || std::ranges::any_of(topic.second, [](const auto& position) {
+               return !position.metadata.empty();
+             });
+    };
+    return missing_protocols_.contains(id) || std::ranges::any_of(group.topics, has_metadata);
+  }
+
+  // Looks up the coordinators of made-up groups, and returns the first error. The hashes of their
+  // names are consecutive, so they cover all partitions of __consumer_offsets.
+  Result<KafkaError> probe_coordinators() {
+    constexpr int kProbes = 260, kHashFactor = 31;
+    std::deque<ExchangeOf<kafka::FindCoordinatorRequest>> exchanges;
+    Source::Requests requests;
+    for (int number = 0; number < kProbes; ++number) {
+      exchanges.emplace_back().request.key =
+          fmt::format("andyx-probe-{:c}{:c}", static_cast<char>('a' + (number / kHashFactor)),
+                      static_cast<char>('A' + (number % kHashFactor)));
+      requests.emplace_back(source_.responsive_broker(), &exchanges.back());
+    }
+    source_.send_all(requests);
+    for (const auto& each : exchanges) {
+      ANDYX_TRY(each.status);
+      if (each.response.error_code != KafkaError::kNone) return each.response.error_code;
+    }
+    return KafkaError::kNone;
+  }
+
+  // A user that may describe all groups needs no further permission to prove that the list is
+  // complete.
+  Status check_list_without(std::string_view permission) {
+    const auto code = probe_coordinators();
+    ANDYX_TRY(code);
+    if (*code == KafkaError::kCoordinatorNotAvailable)
+      add(reasons::kCoordinatorOffline, "",
+          "a coordinator is offline, so its groups are not listed");
+    else if (*code != KafkaError::kNone)
+      add(reasons::kGroupsHidden, "",
+          fmt::format("neither {} nor all groups can be described, so groups may be missing",
+                      permission));
+    return {};
+  }
+
   // Kafka checks the permission for a name before its existence. So this asks for a made-up name
   // below each prefix that the move needs, and for each needed name that has its own ACL.
   Status find_hidden() {
@@ -239,10 +297,16 @@ class GroupReader {
       return std::unexpected(sent.error());
     // This request needs Describe on the cluster, with which ListGroups omits nothing.
     const KafkaError code = acls.response.error_code;
-    if (needs_list &&
-        (!sent || (code != KafkaError::kNone && code != KafkaError::kSecurityDisabled)))
+    if (needs_list && !sent)
       add(reasons::kGroupsHidden, "",
           "the cluster cannot be described, so its list of groups may be incomplete");
+    const bool lacks_cluster =
+        needs_list && sent && code != KafkaError::kNone && code != KafkaError::kSecurityDisabled;
+    if (lacks_cluster) {
+      ANDYX_TRY(check_list_without("the cluster"));
+      found_.notes.emplace_back(
+          "the cluster cannot be described, so a group or topic that an ACL denies to the mirror's user would not be noticed");
+    }
 
     std::map<std::string, std::string> patterns;  // by the name that stands for each
     const auto ask = [&](const std::string& name, const std::string& pattern) {
@@ -252,7 +316,7 @@ class GroupReader {
     };
     for (const std::string& pattern : selection_.topics) ask(example_of(pattern), pattern);
     for (const auto& [id, group] : found_.selected)
-      ask(fmt::format("{}-{}", id, made_up), id + "-*");
+      if (may_have_changelogs(id, group)) ask(fmt::format("{}-{}", id, made_up), id + "-*");
     for (const auto& acl : acls.response.resources) {
       const std::string& name = acl.resource_name;
       ask(name, name);
@@ -278,8 +342,7 @@ class GroupReader {
       if (topic.name != offsets_topic) {
         if (is_hidden) hidden.insert(patterns[topic.name.value_or("")]);
       } else if (is_hidden) {
-        add(reasons::kGroupsHidden, "",
-            offsets_topic + " cannot be described, so a coordinator may be offline");
+        if (!lacks_cluster) ANDYX_TRY(check_list_without(offsets_topic));
       } else if (std::ranges::any_of(topic.partitions, is_offline)) {
         add(reasons::kCoordinatorOffline, "",
             "a partition of " + offsets_topic + " has no leader, so its groups are not listed");
@@ -295,6 +358,7 @@ class GroupReader {
   const GroupSelection& selection_;
   SourceGroups found_;
   std::set<std::string> unreadable_;
+  std::map<std::string, std::string> missing_protocols_;  // by the group's id
 };
 
 }  // namespace

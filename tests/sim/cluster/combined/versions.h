@@ -25,6 +25,7 @@ class Versions {
 
   std::map<Version, std::string> values_;
   std::uint64_t writes_ = 0;
+  Version last_written_;
 };
 
 }  // namespace andyx::simulation::combined

@@ -41,6 +41,8 @@ class CombinedWorkload final : public Workload {
     if (ledger_.uses("protection")) {
       traffic_.send_first(client, rng_);  // Any policy is accepted before the first message.
       watch_protection(world_);
+      Twins::create(admin);
+      for (int left = 12; left > 0; --left) twins_.change(admin, rng_);
     }
     for (auto left = world_.plan().features.size(); left > 0; --left)
       change_feature(ledger_, client, rng_);
@@ -106,6 +108,9 @@ class CombinedWorkload final : public Workload {
       suspend(now() + kSecond);
       ledger_.awaits_answer = nullptr;
       change_feature(ledger_, client, rng);
+      client::Admin admin = client.admin();
+      if (ledger_.uses("protection") && world_.plan().profile == Profile::kCalm)
+        twins_.change(admin, rng);
     }
   }
 
@@ -280,6 +285,7 @@ class CombinedWorkload final : public Workload {
   Traffic traffic_{ledger_};
   ShareGroup share_group_{ledger_};
   Versions versions_;
+  Twins twins_;
   native::ClientGroup operators_{world_};
   std::map<std::uint32_t, Offset> floors_;
 };

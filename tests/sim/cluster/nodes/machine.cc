@@ -49,7 +49,7 @@ void Machine::start_if_released() {
 }
 
 void Machine::run_server() {
-  if (votes_without_waiting) config_.voter_wait_ms = 0;
+  if (votes_without_waiting) config_.voter_wait_ms = 1;
   auto started = server::Server::start(config_, disk_);
   if (!started) {
     if (!may_fail_ && !is_leaving_) violation("start-failed", "{}", started.error().message);

@@ -1,0 +1,58 @@
+#!/usr/bin/python3
+"""Runs the last release's own system tests of the command line and of HTTP with today's programs.
+
+usage: system_tests.py [PYTEST_ARGUMENT...]
+
+The tests and their harness are taken from git, and the programs from ANDYX_BUILD_DIR (default: build). A test that fails
+shows a break, unless corrected_results.txt lists it with the wrong result that it expects. A listed test must fail.
+"""
+
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "tools/support"))
+
+from compare_api import last_release  # noqa: E402
+
+# A plugin for pytest, which expects the listed tests to fail.
+EXPECT_FAILURES = """
+import pytest
+
+def pytest_collection_modifyitems(items):
+    for item in items:
+        if reason := {corrected!r}.get(item.nodeid.removeprefix("system/")):
+            item.add_marker(pytest.mark.xfail(reason=reason, strict=True))
+"""
+
+
+def corrected_results() -> dict[str, str]:
+    """Returns the reason for each test that must fail."""
+    lines = Path(__file__).with_name("corrected_results.txt").read_text().splitlines()
+    return dict(line.split(" ", 1) for line in lines if line and not line.startswith("#"))
+
+
+def main() -> int:
+    commit = last_release()
+    if subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=ROOT, check=False).returncode != 0:
+        print(f"commit {commit} is not in this checkout; run git fetch --unshallow")
+        return 77
+    with tempfile.TemporaryDirectory() as folder:
+        checkout = Path(folder)
+        subprocess.run(["tar", "-x", "-C", checkout], input=subprocess.check_output(["git", "archive", commit], cwd=ROOT), check=True)
+        # The release finds its clients and earlier releases with today's scripts.
+        for script in ("tools/setup", "tools/support/released-programs"):
+            (checkout / script).write_text(f'#!/bin/sh\nexec "{ROOT / script}" "$@"\n')
+        (checkout / "tests/system/corrected_results.py").write_text(EXPECT_FAILURES.format(corrected=corrected_results()))
+        environment = {**os.environ, "ANDYX_BUILD_DIR": str((ROOT / os.environ.get("ANDYX_BUILD_DIR", "build")).resolve())}
+        files = sorted(str(file) for file in checkout.glob("tests/system/*_test.py"))
+        options = ["-p", "corrected_results", "-rfEx", "--numprocesses", "6", "--dist", "loadfile"]
+        return subprocess.run([checkout / "tests/kafka/run", *files, *options, *sys.argv[1:]], env=environment, check=False).returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,135 @@
+"""The offset of a key is its version and its fencing token, so it is not reused after messages have been lost."""
+
+import shutil
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from support.backups import Store, back_up, read, restore, run_server
+from support.key_commands import INDEXED, get
+from support.nodes import Cluster, Node
+from support.waiting import wait_for
+
+StartNode = Callable[..., Node]
+
+
+def put(node: Node, value: str, *condition: str) -> int:
+    return int(node.cli_json("key", "put", "locks", "billing", value, *condition)["offset"])
+
+
+def renew(node: Node, host: str, token: int) -> int:
+    for _ in range(3):
+        token = put(node, host, "--if-offset", str(token))
+    return token
+
+
+def check_takeover(node: Node, former: int) -> int:
+    """Lets another host take the lock, of which the node has lost every write, and returns its token."""
+    first = put(node, "new", "--if-absent")
+    assert first > former
+    token = renew(node, "new", first)
+    assert token == first + 3
+    assert "condition_failed" in node.try_cli("key", "put", "locks", "billing", "old", "--if-offset", str(former)).stderr
+    return token
+
+
+def create_locks(node: Node) -> None:
+    node.create_topic("locks", 1, *INDEXED)
+    node.cli("key", "put", "locks", "other", "kept")
+
+
+def test_tokens_rise_with_each_restore_of_the_same_backup(start_node: StartNode, tmp_path: Path) -> None:
+    store = Store(tmp_path)
+    node = start_node(*store.options)
+    create_locks(node)
+    node.cli("produce", "plain", "kept")
+    backup = back_up(node)
+    token = renew(node, "old", put(node, "old"))
+    for _ in range(2):
+        restore(node, *store.options, "--take-over", "--backup", backup)
+        token = check_takeover(node, token)
+    node.restart()
+    assert put(node, "new") == token + 1
+    assert read(node, "locks") == node.cli("consume", "locks", "-s", "s", "--from", "earliest", "-n", "6").split() == ["kept", *["new"] * 5]
+    assert node.partitions("plain")[0]["committed_offset"] == 1
+
+
+def test_tokens_rise_if_a_newer_backup_is_restored_after_an_older_one(start_node: StartNode, tmp_path: Path) -> None:
+    store = Store(tmp_path)
+    node = start_node(*store.options)
+    create_locks(node)
+    older = back_up(node)
+    began = time.monotonic()
+    # A skip that counted from the last message would be too short if that is much younger than the older backup.
+    wait_for(lambda: node.cli("key", "put", "locks", "other", "kept") and time.monotonic() > began + 4, "later writes", pause_s=0.5)
+    newer = back_up(node)
+    token = put(node, "old")
+    for backup in older, newer:
+        restore(node, *store.options, "--take-over", "--backup", backup)
+        token = check_takeover(node, token)
+
+
+def test_the_skipped_offsets_do_not_use_up_a_size_limit(start_node: StartNode, tmp_path: Path) -> None:
+    node = start_node(*Store(tmp_path).options)
+    node.create_topic("sized", 1, *INDEXED, "--retention-size", "100kB")
+    node.cli("key", "put", "sized", "other", "kept")
+    backup = back_up(node)
+    node.cli("backup", "restore-topic", "sized", "--backup", backup, "--as", "locks")  # This skips the time since 2026.
+    assert put(node, "new") > 1_000_000
+    assert node.partitions("locks")[0]["bytes"] < 20_000
+
+
+def test_tokens_rise_in_a_restored_topic(start_node: StartNode, tmp_path: Path) -> None:
+    node = start_node(*Store(tmp_path).options)
+    create_locks(node)
+    backup = back_up(node)
+    former = renew(node, "old", put(node, "old"))
+    node.cli("topic", "delete", "locks", "--yes")
+    node.cli("backup", "restore-topic", "locks", "--as", "locks", "--backup", backup)
+    wait_for(lambda: node.try_cli("key", "get", "locks", "other").returncode == 0, "the restored topic")
+    check_takeover(node, former)
+    node.restart()
+    assert (get(node, "locks", "other"), read(node, "locks")) == ("kept", ["kept", *["new"] * 4])
+
+
+@pytest.mark.parametrize("kind", ["files", "snapshot"])
+def test_tokens_rise_after_a_directory_is_copied_back(start_node: StartNode, tmp_path: Path, kind: str) -> None:
+    node, copy = start_node(), tmp_path / "copy"
+    create_locks(node)
+    node.stop()
+    shutil.copytree(node.data, copy, ignore=shutil.ignore_patterns("*.sock", "reserve"))
+    node.start()
+    former = renew(node, "old", put(node, "old"))
+    assert former == 4
+    assert run_server("metadata", "copied-back", "--data-dir", node.data).returncode == 3
+    node.stop()
+    if kind == "snapshot":  # Its files keep their creation times, so the node cannot detect it.
+        (node.data / "LOCK").replace(copy / "LOCK")
+    shutil.rmtree(node.data)
+    copy.rename(node.data)
+    if kind == "snapshot":
+        marked = run_server("metadata", "copied-back", "--data-dir", node.data)
+        assert marked.returncode == 0, marked.stderr
+    node.start()
+    token = check_takeover(node, former)
+    node.restart()
+    assert put(node, "new") == token + 1
+
+
+@pytest.mark.failover
+def test_tokens_rise_after_a_forced_election(cluster: Cluster) -> None:
+    cluster.create_topic("locks", 1, "--replication-factor", "2", *INDEXED)
+    main = cluster.main_of("locks")
+    main.cli("key", "put", "locks", "other", "kept")
+    follower = cluster[next(each for each in main.partitions("locks")[0]["replicas"] if each != main.id)]
+    follower.stop()
+    former = renew(main, "old", put(main, "old"))
+    main.kill()
+    follower.start()
+    elect = ("cluster", "elect", "locks", "0", "--to", str(follower.id), "--accept-data-loss", "--yes")
+    wait_for(lambda: follower.try_cli(*elect).returncode == 0, "the election")
+    token = check_takeover(follower, former)
+    cluster.start()
+    assert put(cluster.elect("locks", main), "new", "--if-offset", str(token)) > token
