@@ -101,7 +101,13 @@ Json nodes_json(const client::ClusterStatus& cluster) {
              {"note", node.note},
              {"zone", text_or_null(node.zone)},
              {"server_version", text_or_null(node.server_version)},
-             {"feature_level", node.feature_level ? Json(*node.feature_level) : Json(nullptr)}});
+             {"feature_level", node.feature_level ? Json(*node.feature_level) : Json(nullptr)},
+             {"verdict", text_or_null(node.verdict)},
+             {"evidence", text_or_null(node.evidence)},
+             {"demoted", node.demoted},
+             {"demoted_by_operator", node.demoted_by_operator},
+             {"unreachable_from", node.unreachable_from},
+             {"connect_error", text_or_null(node.connect_error)}});
   }
   return nodes;
 }
@@ -206,13 +212,16 @@ std::string cluster_table(const client::ClusterStatus& cluster) {
                      counted(cluster.discarded, "acknowledged message") +
                      "; topic describe shows the partitions");
   }
+  if (!cluster.automatic_demotion && !cluster.nodes.empty() &&
+      !cluster.nodes.front().verdict.empty())
+    out += "automatic demotion is off\n";
   out += note_lines(cluster);
-  tools::Table table({">NODE", "STATUS", "ADDRESS", "?ZONE", "METADATA", ">MAINS", ">REPLICAS",
-                      "VERSION", ">LEVEL"});
+  tools::Table table({">NODE", "STATUS", "?VERDICT", "ADDRESS", "?ZONE", "METADATA", ">MAINS",
+                      ">REPLICAS", "VERSION", ">LEVEL"});
   for (const client::ClusterNode& node : cluster.nodes) {
-    table.add({number(node.node_id), node.status, address(node), zone_text(node),
-               metadata_word(node), number(node.mains), number(node.copies), version_text(node),
-               level_text(node)});
+    table.add({number(node.node_id), node.status, node.evidence.empty() ? "-" : node.verdict,
+               address(node), zone_text(node), metadata_word(node), number(node.mains),
+               number(node.copies), version_text(node), level_text(node)});
   }
   return out + '\n' + table.text();
 }
@@ -235,6 +244,7 @@ Json cluster_json(const client::ClusterStatus& cluster) {
           {"metadata_store", cluster.metadata_store},
           {"feature_level", cluster.feature_level},
           {"upgrade_held", cluster.upgrade_held},
+          {"automatic_demotion", cluster.automatic_demotion},
           {"discarded", cluster.discarded},
           {"healthy", cluster.healthy},
           {"notes", cluster.notes},

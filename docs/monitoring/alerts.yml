@@ -178,12 +178,6 @@ groups:
         annotations:
           summary: "A transaction on {{ $labels.instance }} has been open for 15 minutes, and holds back the readers of its partitions"
           action: "Run andyx-cli transaction list. If the state is Ongoing, restart its producer or run andyx-cli transaction abort ID. Otherwise, start the nodes that are offline."
-      - alert: AndyXCertificateExpiresSoon
-        expr: andyx_tls_certificate_expiry_timestamp_seconds{job="andyx"} - time() < 14 * 86400
-        labels: {severity: warning}
-        annotations:
-          summary: "The certificate of {{ $labels.instance }} expires in less than 14 days"
-          action: "The log says whether it is the certificate or one of its CAs. Replace the files named by tls-cert and tls-key, or tls-ca. The node reloads them without a restart."
       - alert: AndyXZoneViolation
         expr: max(andyx_zone_violations{job="andyx"}) > 0 or max(andyx_voter_zone_violation{job="andyx"}) > 0
         for: 30m

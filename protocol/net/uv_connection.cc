@@ -101,6 +101,9 @@ int UvConnection::connect(const SocketAddress& to, std::function<void(int)> done
 
 std::unique_ptr<Connection> UvConnection::established() {
   uv_tcp_nodelay(&tcp_, 1);
+  // This is shorter than the idle timeouts of common NAT gateways and load balancers.
+  constexpr unsigned kKeepAliveSeconds = 30;
+  uv_tcp_keepalive(&tcp_, 1, kKeepAliveSeconds);
   peer_ = peer_text(&tcp_);
   last_received_ms_ = loop_.now_ms();
   auto face = std::make_unique<Face>(shared_from_this());

@@ -110,11 +110,13 @@ std::vector<std::string> Chain::warnings(const std::string& file, std::int64_t n
         &link == &links.front() ? file
                                 : "the CA certificate " + link.subject + " in the chain of " + file;
     const std::int64_t days = (link.expiry_s - now_s) / kDaySeconds;
+    // Short-lived certificates are usually renewed when a third of their lifetime is left.
+    const bool is_overdue = 4 * (link.expiry_s - now_s) < link.expiry_s - link.start_s;
     if (now_s < link.start_s)
       warnings.push_back(name + " is not valid yet; check this machine's clock");
     if (now_s >= link.expiry_s)
       warnings.push_back(name + " has expired, so clients will reject it");
-    else if (days < kWarnDays)
+    else if (days < kWarnDays && is_overdue)
       warnings.push_back(name + " expires in " +
                          count_text(static_cast<std::uint64_t>(days), "day"));
   }

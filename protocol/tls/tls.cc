@@ -234,14 +234,18 @@ std::vector<std::string> Server::warnings() const {
     warnings.push_back(files_.key +
                        " is accessible to users other than its owner; restrict it with chmod 600");
   const Chain chain = context_->chain();
-  std::ranges::move(chain.warnings(files_.certificate, std::time(nullptr)),
-                    std::back_inserter(warnings));
   if (!chain.failure.empty() && !files_.own_authorities.empty())
     warnings.push_back(
         files_.certificate + " does not verify against --tls-ca " + files_.own_authorities + " (" +
         chain.failure +
         "); check that it includes its intermediate CAs and that the CA file is correct");
   return warnings;
+}
+
+Server::Validity Server::validity() const {
+  const Chain chain = context_->chain();
+  const std::int64_t now_s = std::time(nullptr);
+  return {chain.valid_at(now_s), chain.warnings(files_.certificate, now_s)};
 }
 
 std::int64_t Server::expiry_s() const { return context_->chain().expiry_s(); }

@@ -18,7 +18,7 @@ struct Files {
   std::string key;          // of the certificate
   std::string authorities;  // who has to have signed what the other side shows
   bool optional = false;    // a server lets in who shows none
-  // The CAs with which clients verify a server, for its warnings() and expiry_s(). If this is
+  // The CAs with which clients verify a server, for validity() and expiry_s(). If this is
   // empty, the system's CAs are used, and a certificate of another CA causes no warning.
   std::string own_authorities{};
 };
@@ -35,8 +35,13 @@ class Server {
   // Reads the files again where they have changed, for new connections. True: they had. After an
   // error all stays as it was.
   Result<bool> read_again();
-  // What an operator should know: the certificate expires soon, others can read the key.
+  // Describes mistakes in the files, such as a key that others can read.
   std::vector<std::string> warnings() const;
+  struct Validity {
+    bool is_valid = true;
+    std::vector<std::string> warnings;  // about each certificate that expires soon or is not valid
+  };
+  Validity validity() const;
   // Returns when the first certificate of the chain in use expires, in seconds since 1970.
   std::int64_t expiry_s() const;
 

@@ -110,7 +110,8 @@ ProgressView view_of(const Progress& progress) {
           .paused = progress.paused(),
           .pending_snapshot = progress.pending_snapshot,
           .inflight = progress.inflights.count(),
-          .inflight_full = progress.inflights.full()};
+          .inflight_full = progress.inflights.full(),
+          .responses = progress.responses};
 }
 
 }  // namespace andyx::raft

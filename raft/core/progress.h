@@ -21,8 +21,9 @@ struct Progress {
   // kProbe: one append at a time, to find where the logs part. kReplicate: a window of them.
   // kSnapshot: none until the snapshot was received.
   ProgressState state = ProgressState::kProbe;
-  Index pending_snapshot = 0;  // index of the snapshot that was sent; kSnapshot only
-  bool recent_active = false;  // heard of since the last quorum check
+  Index pending_snapshot = 0;   // index of the snapshot that was sent; kSnapshot only
+  bool recent_active = false;   // heard of since the last quorum check
+  std::uint32_t responses = 0;  // to appends and heartbeats of this leader; it wraps around
   // In kProbe after a probe, in kReplicate with a full window: until a heartbeat is answered.
   bool append_paused = false;
   Inflights inflights;

@@ -751,6 +751,7 @@ bool Raft::account_uncommitted(std::span<const Entry> entries) {
 
 void Raft::step_append_reply(const Message& message, Progress& from) {
   from.recent_active = true;
+  ++from.responses;
   const bool taken = injected(InjectedFault::kMatchFromStaleReply) && message.term < term_;
   if (message.reject && !taken) {
     append_rejected(message, from);
@@ -829,6 +830,7 @@ void Raft::append_accepted(const Message& message, Progress& from) {
 
 void Raft::step_heartbeat_reply(const Message& message, Progress& from) {
   from.recent_active = true;
+  ++from.responses;
   from.append_paused = false;
   from.lease_tick = std::max(from.lease_tick, std::min(message.tick, ticks_));
   // Also in a full window: if all of it was lost, an empty append finds out.

@@ -78,6 +78,7 @@ struct ProgressView {
   Index pending_snapshot = 0;
   std::uint32_t inflight = 0;
   bool inflight_full = false;
+  std::uint32_t responses = 0;
 };
 
 struct NodeStatus {

@@ -88,6 +88,8 @@ ClusterOverview overview_of(CoreLoop& here, Members members, std::string silence
   view.facts.hold = node.hold.reason();
   const auto health = backup_health(node);
   if (health) view.facts.backup_notes = health->notes();
+  const bool knows_findings = node.cluster != nullptr && view.facts.silence.empty();
+  view.facts.findings = knows_findings ? node.cluster->findings() : stored_findings(*view.image);
   view.metadata_store =
       node.metadata_store.empty() ? describe_voters(*view.image, view.facts) : node.metadata_store;
   if (node.cluster != nullptr) {
@@ -143,6 +145,7 @@ void query_cluster(CoreLoop& loop, bool is_forwarded,
 
 ClusterCondition condition_of(const ClusterOverview& view) {
   ClusterCondition cluster{view.facts.controller, view.summary.discarded, view.summary.notes};
+  cluster.findings = view.facts.findings;
   for (const NodeRecord& node : view.image->nodes) {
     cluster.nodes.push_back({node.id, node.host + ':' + std::to_string(node.port),
                              std::string(status_word(node, view.facts)),
@@ -175,11 +178,13 @@ void find_cluster_condition(CoreLoop& loop,
 void advise_stop_here(CoreLoop& here, const NodeId& node, Done<SafeToStop> done) {
   with_members(here, [&here, node, respond = std::move(done)](const Members& members) mutable {
     UnreadyIndexes unready;
+    Findings findings;
     if (const ClusterController* cluster = here.node().cluster) {
+      findings = cluster->findings();
       for (const auto& [id, report] : cluster->reports())
         unready.report(id, report.unready_indexes, 0);
     }
-    respond(safe_to_stop(here.image(), node, members.voters, unready));
+    respond(safe_to_stop(here.image(), node, members.voters, unready, findings));
   });
 }
 

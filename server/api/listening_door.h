@@ -75,8 +75,15 @@ class ListeningDoor : public Door {
   }
   // It is known who speaks there, as far as he has to say it: no stranger any more.
   void greeted(std::uint64_t id) { strangers_.erase(id); }
-  // Returns whether the connection exceeds max-connections and may only be used for a health check.
+  // Returns whether the connection exceeds max-connections, so that a client may not use it.
   bool in_reserve(std::uint64_t id) const { return reserve_.contains(id); }
+  // Keeps a connection of another node open although it exceeds max-connections.
+  void exempt(std::uint64_t id) {
+    const Node& node = loop_.node();
+    if (node.connections.load(std::memory_order_relaxed) <=
+        node.config.max_connections + kMaxExempt)
+      reserve_.erase(id);
+  }
   Error full_error() const {
     return {.code = ErrorCode::kTooManyConnections,
             .message = "the server is full: it has reached its limit of " +
@@ -183,6 +190,7 @@ class ListeningDoor : public Door {
 
   static constexpr std::uint64_t kPatienceMs = 1'000;  // with a stranger whose place others want
   static constexpr std::uint64_t kReserveMs = 5'000;
+  static constexpr std::uint64_t kMaxExempt = 16 * limits::kMaxNodes;
 
   std::map<std::uint64_t, std::uint64_t> reserve_;    // by id, so oldest first: the time of arrival
   std::map<std::uint64_t, std::uint64_t> strangers_;  // by id, so by age: when they came

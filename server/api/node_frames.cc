@@ -199,11 +199,20 @@ ClusterCondition read_cluster_condition(const NodeFrame& response) {
   } else if (!GetString(reply->note()).empty()) {  // from a controller before 0.3.0
     cluster.notes = {reply->note()->str()};
   }
-  for (const protocol::ClusterNode* node : *reply->nodes())
+  for (const protocol::ClusterNode* node : *reply->nodes()) {
+    NodeFinding& finding = cluster.findings[node->node_id()];
+    const auto* const name = std::ranges::find(kVerdictNames, GetString(node->verdict()));
+    if (name != kVerdictNames.end())
+      finding.verdict = static_cast<NodeVerdict>(name - kVerdictNames.begin());
+    finding.evidence = GetString(node->evidence());
+    finding.connect_error = GetString(node->connect_error());
+    if (const auto* from = node->unreachable_from())
+      finding.unreachable_from.assign(from->begin(), from->end());
     cluster.nodes.push_back({node->node_id(),
                              GetString(node->host()) + ':' + std::to_string(node->port()),
                              GetString(node->status()), GetString(node->note()), node->alive(),
                              node->disk_bytes(), node->disk_free_bytes()});
+  }
   return cluster;
 }
 

@@ -45,6 +45,10 @@ void drain_node(Admitted<Action::kClusterDrain> admitted, NodeId node, bool on, 
   propose(admitted.loop(), DrainNodeCommand{.node_id = node, .on = on}, std::move(done));
 }
 
+void demote_node(Admitted<Action::kClusterDemote> admitted, NodeId node, bool on, StatusDone done) {
+  propose(admitted.loop(), DemoteNodeCommand{.node_id = node, .on = on}, std::move(done));
+}
+
 void allow_replacement(Admitted<Action::kClusterReplace> admitted, NodeId node,
                        bool accept_data_loss, StatusDone done) {
   propose(admitted.loop(), AllowReplacementCommand{node, accept_data_loss}, std::move(done));

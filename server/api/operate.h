@@ -10,6 +10,8 @@ namespace andyx::server {
 
 void remove_node(Admitted<Action::kClusterRemove> admitted, NodeId node, StatusDone done);
 void drain_node(Admitted<Action::kClusterDrain> admitted, NodeId node, bool on, StatusDone done);
+// For the node 0, it turns automatic demotion on or off.
+void demote_node(Admitted<Action::kClusterDemote> admitted, NodeId node, bool on, StatusDone done);
 void allow_replacement(Admitted<Action::kClusterReplace> admitted, NodeId node,
                        bool accept_data_loss, StatusDone done);
 void pause_balancing(Admitted<Action::kClusterBalance> admitted, bool paused, StatusDone done);

@@ -1,6 +1,7 @@
 #include "server/api/own_problems.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <cstdlib>
 #include <utility>
 
@@ -53,6 +54,36 @@ void add_clock_problem(const Node& node, Problems& all) {
   found.subject = std::to_string(id);
 }
 
+void add_certificate_problem(const Node& node, Problems& all) {
+  if (!node.tls.server) return;
+  const tls::Server::Validity validity = node.tls.server->validity();
+  if (validity.warnings.empty()) return;
+  const NodeId id = node.config.node_id;
+  Problem& found = all.emplace_back(
+      problems::kCertificateExpiring,
+      fmt::format("node {} needs a new certificate: {}", id, fmt::join(validity.warnings, "; ")));
+  found.is_error = !validity.is_valid;
+  found.nodes = {id};
+  found.subject = fmt::format("{}{}", id, validity.is_valid ? "" : ":invalid");
+  found.tenant = kOperatorsOnly;
+}
+
+void add_connection_problem(const Node& node, Problems& all) {
+  const std::uint64_t used = node.connections.load(std::memory_order_relaxed);
+  const std::uint64_t limit = node.config.max_connections;
+  if (used * 5 < limit * 4) return;
+  const NodeId id = node.config.node_id;
+  Problem& found = all.emplace_back(
+      problems::kLimitNearlyReached,
+      fmt::format("node {} has {} connections and accepts {}{}", id, used, limit,
+                  used >= limit ? ", so it rejects new clients" : ""),
+      "Find the application that leaks connections, or raise max-connections and the limit on open files.");
+  found.is_error = used >= limit;
+  found.nodes = {id};
+  found.subject = fmt::format("connections:{}", id);
+  found.tenant = kOperatorsOnly;
+}
+
 void add_backup_problems(const Node& node, Problems& all) {
   const auto health = backup_health(node);
   if (!health) return;
@@ -88,6 +119,8 @@ Problems own_problems(const Node& node) {
   Problems polled = node.partitioners.list(*image);
   add_disk_problems(node, polled);
   add_clock_problem(node, polled);
+  add_certificate_problem(node, polled);
+  add_connection_problem(node, polled);
   add_backup_problems(node, polled);
   add_limit_problems(node, polled);
   node.problems->report("polled", std::move(polled));

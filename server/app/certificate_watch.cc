@@ -11,7 +11,6 @@ namespace andyx::server {
 namespace {
 
 constexpr std::uint64_t kLookMs = 5'000;
-constexpr std::uint32_t kLooksADay = 24 * 60 * 60 / 5;
 
 }  // namespace
 
@@ -55,7 +54,6 @@ void CertificateWatch::look_at_keys() {
 }
 
 void CertificateWatch::look_at_certificates() {
-  if (++looks_since_warning_ >= kLooksADay) warn();
   const auto read = read_again();
   if (!read) {
     if (std::exchange(last_error_, read.error().message) != read.error().message)
@@ -84,7 +82,6 @@ Result<bool> CertificateWatch::read_again() {
 }
 
 void CertificateWatch::warn() {
-  looks_since_warning_ = 0;
   if (!tls_.server) return;
   for (const std::string& warning : tls_.server->warnings())
     log::warn("certificate", {{"message", warning}});

@@ -36,7 +36,6 @@ class CertificateWatch {
   const tls::Sides tls_;
   const std::shared_ptr<JwtKeys> jwt_;
   std::string last_error_, last_keys_error_;
-  std::uint32_t looks_since_warning_ = 0;
   std::unique_ptr<net::Loop::Timer> timer_;
 };
 

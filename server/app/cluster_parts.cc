@@ -10,6 +10,7 @@
 #include "server/base/storage_trouble.h"
 #include "server/broker/assembly/loop_load.h"
 #include "server/broker/disks/disk_reports.h"
+#include "server/broker/disks/disk_set.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/cluster/remote_metadata_log.h"
 #include "server/core/metadata/metadata_peer.h"
@@ -82,13 +83,7 @@ void ClusterParts::set_controller(Controller& controller) {
   controller.guard_removals([this](NodeId node) { return cluster_->prepare_removal(node); });
   replication_ = std::make_unique<NodeReplication>(
       controller, timeout, [this] { return heard_ms_.load(std::memory_order_relaxed); },
-      [this] {
-        if (beat_posted_.exchange(true)) return;  // for thousands of partitions at a time
-        loop_.post([this] {
-          beat_posted_ = false;
-          if (heartbeats_) heartbeats_->beat_now();
-        });
-      });
+      [this] { beat_soon(); });
   Heartbeats::Inputs inputs;
   inputs.report = [this] {
     suspend_or_resume();
@@ -109,6 +104,7 @@ void ClusterParts::set_controller(Controller& controller) {
     }
     // Who does not follow the metadata cannot know whether it is still main of anything.
     if (!metadata_stopped_.empty()) return;
+    follow_verdict(answer.verdict);
     heard_ms_.store(heartbeats_->heard_controller_ms(), std::memory_order_relaxed);
     extend_lease(answer);
     isolation_.reset();
@@ -132,6 +128,31 @@ void ClusterParts::set_controller(Controller& controller) {
   node_.sessions = cluster_.get();
   node_.cluster = cluster_.get();
   node_.replication = replication_.get();
+}
+
+// Behind a firewall, this node's packets can still reach clients whose requests no longer arrive.
+// Kafka clients would wait for a minute before they ask another node.
+void ClusterParts::follow_verdict(NodeVerdict verdict) {
+  constexpr std::uint64_t kBeatsUntilMainsHaveMoved = 3;
+  cluster_->verdict_told(verdict);
+  unreachable_beats_ = verdict == NodeVerdict::kUnreachable ? unreachable_beats_ + 1 : 0;
+  if (unreachable_beats_ != kBeatsUntilMainsHaveMoved) return;
+  const Error reason{
+      .code = ErrorCode::kConnectionLost,
+      .message = "node " + std::to_string(node_.config.node_id) +
+                 " disconnects its clients, because the other nodes cannot reach it",
+      .specific_remedy = "Connect to another node. Run andyx-cli problems for the cause."};
+  log::error(reason.message, {{"remedy", reason.specific_remedy}});
+  on_suspended_(reason);
+}
+
+// Any thread. Thousands of partitions can ask for it at a time.
+void ClusterParts::beat_soon() {
+  if (beat_posted_.exchange(true)) return;
+  loop_.post([this] {
+    beat_posted_ = false;
+    if (heartbeats_) heartbeats_->beat_now();
+  });
 }
 
 // The lease ends before the controller can replace this node, whether for its silence or for a sync
@@ -260,7 +281,10 @@ void ClusterParts::start(std::function<void(const Error&)> rejected,
   inputs.rejected = std::move(rejected);
   watch_ = std::make_unique<MemberWatch>(loop_, *node_.introductions, link_options(node_),
                                          std::move(inputs));
-  clock_ = std::make_unique<ClockWatch>(loop_, *links_, node_.config.node_id, node_.clock);
+  peer_watch_ = std::make_unique<PeerWatch>(loop_, link_options(node_),
+                                            node_.config.failure_timeout, [this] { beat_soon(); });
+  clock_ =
+      std::make_unique<ClockWatch>(loop_, peer_watch_->links(), node_.config.node_id, node_.clock);
   use_addresses();
   cluster_->start();
   heartbeats_->start();
@@ -290,6 +314,7 @@ void ClusterParts::use_addresses() {
   const auto addressed =
       node_.introductions->with([](const Whereabouts& all) { return all.addressed(); });
   links_->image_moved(*addressed);
+  if (peer_watch_) peer_watch_->set_image(addressed);
   peers_->image_moved(*addressed);
   cluster_->meet_peers(*addressed);
 }
@@ -331,6 +356,7 @@ void ClusterParts::close() {
   heartbeats_.reset();
   watch_.reset();
   clock_.reset();
+  peer_watch_.reset();
   leaving_.reset();
   cluster_->stop();
   links_.reset();
@@ -381,7 +407,20 @@ std::uint32_t ClusterParts::slowest_loop_ms() const {
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(slowest, ~std::uint32_t{0}));
 }
 
-NodeReport ClusterParts::report() const {
+Observations ClusterParts::observe(const storage::ShardStatus& storage) {
+  Observations observations{.peers = peer_watch_->observations()};
+  const std::uint64_t now_ms = net::boottime_ms();
+  commit_times_.add(0, storage, now_ms, observations);
+  if (node_.disks == nullptr || node_.disks->is_single()) return observations;
+  const std::vector<DiskState> disks = node_.disks->states();
+  for (std::size_t disk = 1; disk < disks.size(); ++disk) {
+    if (disks[disk].is_offline() || disks[disk].replicas == 0) continue;
+    commit_times_.add(disk, disks[disk].status, now_ms, observations);
+  }
+  return observations;
+}
+
+NodeReport ClusterParts::report() {
   const auto image = node_.controller->image();
   const auto storage = node_.shard->status();
   const auto load = image->loads.of(node_.config.node_id);
@@ -417,6 +456,10 @@ NodeReport ClusterParts::report() const {
   report.expired = node_.expired.of_last_day();
   report.server_version = ANDYX_VERSION;
   report.holds_upgrade = node_.config.hold_upgrade;
+  if (peer_watch_) {
+    report.observations = observe(storage);
+    peer_watch_->set_busy(report.observations->has_recent_commit);
+  }
   return report;
 }
 

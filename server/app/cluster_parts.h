@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "protocol/net/loop.h"
+#include "server/app/commit_times.h"
 #include "server/broker/loop/node.h"
 #include "server/broker/replication/node_replication.h"
 #include "server/cluster/clock_watch.h"
@@ -21,6 +22,7 @@
 #include "server/cluster/membership.h"
 #include "server/cluster/node_announcer.h"
 #include "server/cluster/node_links.h"
+#include "server/cluster/peer_watch.h"
 #include "server/core/cluster/isolation.h"
 #include "server/core/cluster/metadata_progress.h"
 
@@ -65,7 +67,10 @@ class ClusterParts final : private NodeLinks::Events {
   void on_up(NodeId /*node*/) override {}
   void on_down(NodeId node, const Error& reason) override;
   void follow_removal();
-  NodeReport report() const;
+  NodeReport report();
+  Observations observe(const storage::ShardStatus& storage);
+  void beat_soon();
+  void follow_verdict(NodeVerdict verdict);
   void extend_lease(const NodeSessions::Answer& answer);
   std::string why_stalled() const;
   void suspend_or_resume();
@@ -87,7 +92,10 @@ class ClusterParts final : private NodeLinks::Events {
   std::unique_ptr<ClusterController> cluster_;
   std::unique_ptr<Heartbeats> heartbeats_;
   std::unique_ptr<MemberWatch> watch_;
-  std::unique_ptr<ClockWatch> clock_;
+  std::unique_ptr<PeerWatch> peer_watch_;
+  std::unique_ptr<ClockWatch> clock_;  // uses the links of `peer_watch_`
+  CommitTimes commit_times_;
+  std::uint64_t unreachable_beats_ = 0;  // in a row, whose responses had that verdict
   std::unique_ptr<NodeReplication> replication_;
   NodeAnnouncer announcer_;
   RemoteMetadataLog* remote_ = nullptr;   // the controller's, where it has that one

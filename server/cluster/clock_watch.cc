@@ -11,6 +11,7 @@
 
 #include "protocol/net/environment.h"
 #include "server/base/log.h"
+#include "server/cluster/peer_watch.h"
 
 namespace andyx::server {
 namespace {
@@ -30,10 +31,11 @@ std::atomic<TimeUs>& agreed_clock_offset_us() { return net::environment().agreed
 }  // namespace
 
 flatbuffers::Offset<protocol::Pong> make_pong(flatbuffers::FlatBufferBuilder& builder,
-                                              bool to_node) {
+                                              const protocol::Ping& ping, bool to_node) {
   if (!to_node) return protocol::CreatePong(builder, net::wall_time_us());
+  const auto padding = ping.padding() == nullptr ? 0 : make_padding(builder);
   return protocol::CreatePong(builder, net::environment().wall_time_us(), 0, {},
-                              agreed_clock_offset_us() == 0 ? 0 : net::wall_time_us());
+                              agreed_clock_offset_us() == 0 ? 0 : net::wall_time_us(), padding);
 }
 
 ClockWatch::ClockWatch(net::Loop& loop, NodeLinks& links, NodeId self, ClockStatus& status)

@@ -19,7 +19,7 @@ namespace andyx::server {
 // Builds the response to a Ping. Another node gets this machine's own clock, which is its vote. Any
 // thread.
 flatbuffers::Offset<protocol::Pong> make_pong(flatbuffers::FlatBufferBuilder& builder,
-                                              bool to_node);
+                                              const protocol::Ping& ping, bool to_node);
 
 class ClockWatch {
  public:

@@ -32,7 +32,8 @@ NodeHealth health_of(const NodeReport& report) {
           .connection = report.connection,
           .disks = {report.disk_bytes, report.disk_free_bytes},
           .unready_indexes = report.unready_indexes,
-          .holds_upgrade = report.holds_upgrade};
+          .holds_upgrade = report.holds_upgrade,
+          .observations = report.observations};
 }
 
 raft::ConfChange conf_change(const VoterChange& change) {
@@ -134,6 +135,7 @@ void ClusterController::role(bool leading) {
     const std::lock_guard lock(mutex_);
     reports_.clear();
     astray_.clear();
+    findings_.clear();
   }
   act();
 }
@@ -142,8 +144,40 @@ void ClusterController::session_granted(std::uint32_t session_ms) {
   core_.session_granted(session_ms, now_ms());
 }
 
+// A new controller takes every node for starting until it has heard from the observers.
+void ClusterController::verdict_told(NodeVerdict verdict) {
+  if (verdict != NodeVerdict::kStarting) own_verdict_ = verdict;
+}
+
+// Returns the other nodes that could be the controller and have nothing against them.
+std::vector<NodeId> ClusterController::healthy_successors() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<NodeId> nodes;
+  for (const NodeRecord& node : image_->nodes) {
+    const bool can_lead = group_ == nullptr ? (node.roles & kMetadataRole) != 0
+                                            : std::ranges::count(voters_, peer_of(node)) > 0;
+    const auto found = findings_.find(node.id);
+    const bool is_sick = found != findings_.end() && found->second.is_sick();
+    if (can_lead && node.id != options_.self && core_.view().may_lead(*image_, node.id) && !is_sick)
+      nodes.push_back(node.id);
+  }
+  return nodes;
+}
+
+void ClusterController::hand_over() {
+  const std::vector<NodeId> nodes = healthy_successors();
+  if (nodes.empty() || stopping_) return;
+  log::warn(
+      "handing the controller's role to another node, because this one is demoted or "
+      "receives too few heartbeats");
+  if (group_ == nullptr) return controller_.stand_aside();
+  group_->transfer_leader(peer_of(*image_->find_node(nodes[transfers_++ % nodes.size()])));
+}
+
 raft::PeerId ClusterController::successor() const {
   if (!leading_ || group_ == nullptr) return raft::kNone;
+  if (const auto healthy = healthy_successors(); !healthy.empty())
+    return peer_of(*image_->find_node(healthy.front()));
   const std::lock_guard lock(mutex_);
   const auto could_lead = [this](raft::PeerId voter) {
     const auto node = node_with(*image_, voter);
@@ -180,6 +214,7 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
   }
   const bool stands = core_.heartbeat(node, incarnation, health_of(report), now_ms());
   const std::string astray = tell_astray(node);
+  follow_findings();
   if (stands && !report.stopping && report.metadata_stopped.empty())
     departures_.heartbeat(node, report.version);
   {
@@ -199,7 +234,13 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
                 .epoch = controller_.epoch(),
                 .tail = image_->position,
                 .session_ms = options_.failure_timeout.ms,
-                .astray = astray};
+                .astray = astray,
+                .verdict = core_.verdicts().verdict_of(node)};
+}
+
+void ClusterController::follow_findings() {
+  const std::lock_guard lock(mutex_);
+  if (findings_ != core_.verdicts().findings()) findings_ = core_.verdicts().findings();
 }
 
 // A controller with a full disk rejects new topics and subscriptions for the whole cluster. Raft
@@ -246,7 +287,9 @@ void ClusterController::connection_closed(NodeId node, std::uint64_t connection)
 void ClusterController::tick() {
   core_.tick(now_ms());
   departures_.tick(now_ms());
+  follow_findings();
   act();
+  if (core_.take_resignation()) hand_over();
   controller_.set_rooms(core_.view().rooms);
   const std::lock_guard lock(mutex_);
   moving_ = core_.moving();
@@ -313,6 +356,14 @@ void ClusterController::group_seen(const raft::NodeStatus& status) {
                 node_of(status.soft.leader)};
   }
   if (failed_) return hand_leadership_on(status);
+  if (leading_) {
+    std::map<NodeId, std::uint32_t> responses;
+    for (const auto& [peer, progress] : status.progress) {
+      if (const auto node = node_with(*image_, peer); node && node->id != options_.self)
+        responses.emplace(node->id, progress.responses);
+    }
+    core_.raft_seen(nodes_of(status.conf.voters, *image_), responses, now_ms());
+  }
   if (!leading_ || changing_ || !status.conf.voters_outgoing.empty()) return;
   std::vector<MetadataNode> nodes;
   for (const NodeRecord& node : image_->nodes) {
@@ -372,6 +423,11 @@ std::map<NodeId, NodeReport> ClusterController::reports() const {
 std::map<NodeId, std::string> ClusterController::astray() const {
   const std::lock_guard lock(mutex_);
   return astray_;
+}
+
+Findings ClusterController::findings() const {
+  const std::lock_guard lock(mutex_);
+  return findings_;
 }
 
 std::uint32_t ClusterController::moving() const {

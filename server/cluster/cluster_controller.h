@@ -6,6 +6,7 @@
 // Threads: the control loop; what says so, any thread. Destroyed there or after its loop has ended.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -55,6 +56,7 @@ class ClusterController final : public NodeSessions {
   void meet_peers(const Image& image);
   void role(bool leading);
   void session_granted(std::uint32_t session_ms);  // see ClusterCore::session_granted
+  void verdict_told(NodeVerdict verdict);          // by the controller, about this node
   void controller_failed() { failed_ = true; }     // this node never leads any more
   // This node is about to stop: where it leads the metadata, another voter is to. Called until that
   // is so, as it may not succeed at once.
@@ -78,7 +80,10 @@ class ClusterController final : public NodeSessions {
   // The last report of each node; empty where this node does not lead.
   std::map<NodeId, NodeReport> reports() const;
   std::map<NodeId, std::string> astray()
-      const;                     // nodes whose image is not as it should be, and how
+      const;                  // nodes whose image is not as it should be, and how
+  Findings findings() const;  // empty unless this node leads
+  // Returns what the controller has last said about this node.
+  NodeVerdict own_verdict() const { return own_verdict_; }
   std::uint32_t moving() const;  // copies under way
   ClusterCore::Evenness evenness() const;
 
@@ -86,6 +91,9 @@ class ClusterController final : public NodeSessions {
   void tick();
   std::string tell_astray(NodeId node);
   void leave_full_disk();
+  std::vector<NodeId> healthy_successors() const;
+  void hand_over();
+  void follow_findings();
   void act();
   void look_at_group();
   void group_seen(const raft::NodeStatus& status);
@@ -108,12 +116,14 @@ class ClusterController final : public NodeSessions {
   std::map<NodeId, std::int64_t> away_since_;  // of nodes that are not alive, in ms of BOOTTIME
   std::int64_t next_transfer_ms_ = 0;          // of the leadership, away from a full disk
   std::size_t transfers_ = 0;
+  std::atomic<NodeVerdict> own_verdict_{NodeVerdict::kStarting};
 
   mutable std::mutex mutex_;
   Members members_;
   std::vector<raft::PeerId> voters_;
   std::map<NodeId, NodeReport> reports_;
   std::map<NodeId, std::string> astray_;
+  Findings findings_;
   std::uint32_t moving_ = 0;
   ClusterCore::Evenness evenness_;
 };

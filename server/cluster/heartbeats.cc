@@ -29,6 +29,17 @@ flatbuffers::Offset<protocol::MeasuredLoad> make_load(flatbuffers::FlatBufferBui
                                       busiest, largest);
 }
 
+auto make_peers(flatbuffers::FlatBufferBuilder& builder, const Observations& observations) {
+  std::vector<flatbuffers::Offset<protocol::PeerObservation>> peers;
+  for (const PeerObservation& peer : observations.peers) {
+    const auto error = peer.connect_error.empty() ? 0 : builder.CreateString(peer.connect_error);
+    peers.push_back(protocol::CreatePeerObservation(builder, peer.node, peer.incarnation,
+                                                    peer.has_responded, peer.silent_ms,
+                                                    peer.delay_ms, error));
+  }
+  return builder.CreateVector(peers);
+}
+
 NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report) {
   return [self = options.self, incarnation = options.incarnation,
           report = std::move(report)](flatbuffers::FlatBufferBuilder& builder) {
@@ -42,7 +53,13 @@ NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report
     const auto version = builder.CreateString(report.server_version);
     flatbuffers::Offset<protocol::MeasuredLoad> load;
     if (report.load) load = make_load(builder, *report.load);
+    const auto peers = report.observations ? make_peers(builder, *report.observations) : 0;
     protocol::NodeHeartbeatBuilder body(builder);
+    if (report.observations) {
+      body.add_peers(peers);
+      body.add_commit_ms(report.observations->commit_ms);
+      body.add_has_recent_commit(report.observations->has_recent_commit);
+    }
     body.add_node_id(self);
     body.add_incarnation(incarnation);
     body.add_version(report.version);
@@ -56,7 +73,6 @@ NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report
     body.add_bytes_out(report.bytes_out);
     body.add_disk_bytes(report.disk_bytes);
     body.add_disk_free_bytes(report.disk_free_bytes);
-    body.add_peer_progress(report.peer_progress);
     body.add_stopping(report.stopping);
     body.add_metadata_stopped(stopped);
     body.add_damaged(damaged);
@@ -141,7 +157,8 @@ void Heartbeats::beat() {
                                       .epoch = reply->controller_epoch(),
                                       .tail = reply->version(),
                                       .session_ms = reply->session_ms(),
-                                      .astray = astray ? astray->str() : ""});
+                                      .astray = astray ? astray->str() : "",
+                                      .verdict = static_cast<NodeVerdict>(reply->verdict())});
       });
 }
 

@@ -12,6 +12,7 @@ cluster_sources = files(
   'metadata_pulls.cc',
   'node_link.cc',
   'node_links.cc',
+  'peer_watch.cc',
   'prober.cc',
   'remote_metadata_log.cc',
 )

@@ -161,14 +161,14 @@ void Links::forget_guests() {
 }
 
 void Links::link_up(NodeLink& link) {
-  if (options_.probe) return;
+  if (options_.probe || options_.is_quiet) return;
   logged_.erase(link.address().text());
   log::info("connected to node", {{"node", link.node()}, {"address", link.address().text()}});
   if (events_ != nullptr && link.node() != 0) events_->on_up(link.node());
 }
 
 void Links::link_down(NodeLink& link, const Error& reason) {
-  if (options_.probe) return;
+  if (options_.probe || options_.is_quiet) return;
   const auto [logged, first] = logged_.try_emplace(link.address().text(), ErrorCode::kOk);
   if (std::exchange(logged->second, reason.code) != reason.code) {
     log::warn("no connection to node", {{"node", link.node()},

@@ -51,7 +51,8 @@ struct NodeLinksOptions {
   // receiving the link is taken for dead. Of this process' own time: while it is stopped none
   // passes.
   std::uint32_t keep_alive_ms = 500;
-  bool probe = false;  // see Hello::probe
+  bool probe = false;     // see Hello::probe
+  bool is_quiet = false;  // It neither logs nor reports its connections.
 };
 
 class NodeLinks {

@@ -2,6 +2,7 @@
 
 #include "server/api/cluster_overview.h"
 #include "server/core/metadata/cluster_scope.h"
+#include "server/core/metadata/demotion.h"
 #include "server/encoding/descriptions.h"
 
 namespace andyx::server {
@@ -26,7 +27,18 @@ flatbuffers::Offset<protocol::ClusterNode> make_node(flatbuffers::FlatBufferBuil
   // Left out if the node has not reported, which tells clients that its feature level is unknown.
   flatbuffers::Offset<flatbuffers::String> server_version;
   if (known != nullptr) server_version = builder.CreateString(known->server_version);
+  const NodeFinding& finding = finding_of(record.id, facts);
+  const auto verdict = builder.CreateString(std::string(verdict_name(finding.verdict)));
+  const auto evidence = builder.CreateString(finding.evidence);
+  const auto unreachable_from = builder.CreateVector(finding.unreachable_from);
+  const auto connect_error = builder.CreateString(finding.connect_error);
   protocol::ClusterNodeBuilder node(builder);
+  node.add_verdict(verdict);
+  node.add_evidence(evidence);
+  node.add_demoted(record.is_demoted() || finding.is_in_effect);
+  node.add_demoted_by_operator(record.demoted_by_operator);
+  node.add_unreachable_from(unreachable_from);
+  node.add_connect_error(connect_error);
   node.add_node_id(record.id);
   node.add_host(host);
   node.add_port(record.port);
@@ -94,7 +106,7 @@ Made<protocol::ClusterStatusReply> make_info(flatbuffers::FlatBufferBuilder& bui
       view.evenness.by_disk, uneven, store, static_cast<std::uint32_t>(image.feature_level),
       summary.discarded, notes, summary.zone_violations, summary.voters_violate_zones,
       summary.healthy, move_rate(image), view.evenness.left.replicas, view.evenness.left.bytes,
-      view.evenness.left.seconds, summary.upgrade_held);
+      view.evenness.left.seconds, summary.upgrade_held, demotes_automatically(image));
 }
 
 }  // namespace andyx::server

@@ -232,6 +232,29 @@ void write_cluster(MetricText& text, const Node& node, const Image& image) {
   text.add(!voters.empty() && voters_violate_zones(image, voters) ? 1 : 0);
 }
 
+void write_findings(MetricText& text, const Node& node, const Image& image) {
+  const Findings findings = node.cluster != nullptr ? node.cluster->findings() : Findings{};
+  text.family(
+      "andyx_node_demoted", kGauge,
+      "1 if a verdict or an operator keeps the node from leading partitions, otherwise 0. Every node reports the same values.");
+  for (const NodeRecord& each : image.nodes)
+    text.add(each.is_demoted() ? 1 : 0, {{"node", std::to_string(each.id)}});
+  text.family(
+      "andyx_node_verdict", kGauge,
+      "1 for the verdict on each node that is not healthy. Only the controller reports it.");
+  for (const auto& [id, finding] : findings) {
+    if (finding.verdict != NodeVerdict::kHealthy)
+      text.add(1, {{"node", std::to_string(id)}, {"verdict", verdict_name(finding.verdict)}});
+  }
+  text.family(
+      "andyx_node_unreachable", kGauge,
+      "1 for each node and each observer that cannot reach it. Only the controller reports it.");
+  for (const auto& [id, finding] : findings) {
+    for (const NodeId observer : finding.unreachable_from)
+      text.add(1, {{"node", std::to_string(id)}, {"observer", std::to_string(observer)}});
+  }
+}
+
 // Covers all topics, because no node measures a partition that has no main.
 void write_offline_partitions(MetricText& text, const Session& session) {
   text.family(
@@ -724,6 +747,7 @@ void render_metrics(Admitted<Action::kMetrics> admitted, MetricsFormat format, R
             write_backups(text, loop.node(), measures);
             write_object_store(text, loop.node());
             write_cluster(text, loop.node(), loop.image());
+            write_findings(text, loop.node(), loop.image());
             write_loops(text, loop.node(), measures);
             write_kafka(text, measures);
             write_transactions(text, measures);

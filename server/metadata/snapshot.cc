@@ -181,7 +181,8 @@ Offset<wire::NodeSnapshot> write(FlatBufferBuilder& out, const NodeRecord& node)
   return wire::CreateNodeSnapshot(out, node.id, &disk_id, node.incarnation, host, node.port,
                                   node.registered_us, node.peer_port, node.roles, node.alive,
                                   node.draining, node.peer_life, zone, node.left_behind,
-                                  node.replaceable, listener_vector);
+                                  node.replaceable, listener_vector,
+                                  std::to_underlying(node.verdict), node.demoted_by_operator);
 }
 
 std::shared_ptr<const SubscriptionRecord> read(const wire::SubscriptionSnapshot& from) {
@@ -239,6 +240,8 @@ std::shared_ptr<const NodeRecord> read(const wire::NodeSnapshot& from) {
   if (from.zone() != nullptr) node.zone = from.zone()->str();
   node.left_behind = from.left_behind();
   node.replaceable = from.replaceable();
+  node.verdict = static_cast<NodeVerdict>(from.verdict());
+  node.demoted_by_operator = from.demoted_by_operator();
   if (from.kafka_listeners() != nullptr) {
     for (const wire::KafkaListenerSnapshot* listener : *from.kafka_listeners())
       node.kafka_listeners.push_back(

@@ -66,6 +66,7 @@ bool ClientConnection::is_known() const {
 
 void ClientConnection::bound_frames() {
   if (is_known()) door_.greeted(session_.id());
+  if (session_.is_node()) door_.exempt(session_.id());
   connection_->set_max_frame_bytes(is_known() ? limits::kMaxFrameBytes
                                               : limits::kMaxRequestBytesBeforeProof);
 }
@@ -103,6 +104,12 @@ void ClientConnection::on_frame(link::FrameConnection&, SharedBytes frame) {
   if (!hello_done_ && root.body_type() != protocol::Body::Hello) {
     return close_with_error(
         {ErrorCode::kHelloRequired, "the first frame on a connection must be Hello"});
+  }
+  if (door_.in_reserve(session_.id())) {
+    const auto* hello = root.body_as_Hello();
+    const bool may_be_node =
+        hello != nullptr ? hello->node_id() != 0 : root.body_type() == protocol::Body::Authenticate;
+    if (!may_be_node) return close_with_error(door_.full_error());
   }
   if (CoreLoop* owner = relay_ ? nullptr : better_loop(root)) {
     first_elsewhere_ = std::move(frame);

@@ -28,6 +28,11 @@ void handle(Admitted<Action::kClusterDrain> admitted, const protocol::NodeDrain&
   drain_node(std::move(admitted), body.node_id(), body.on(), then_tell(std::move(reply)));
 }
 
+void handle(Admitted<Action::kClusterDemote> admitted, const protocol::NodeDemote& body,
+            Reply reply) {
+  demote_node(std::move(admitted), body.node_id(), body.on(), then_tell(std::move(reply)));
+}
+
 void handle(Admitted<Action::kClusterReplace> admitted, const protocol::NodeReplace& body,
             Reply reply) {
   allow_replacement(std::move(admitted), body.node_id(), body.accept_data_loss(),

@@ -146,9 +146,9 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
   });
 }
 
-void handle(Admitted<Action::kPing> admitted, const protocol::Ping&, Reply reply) {
+void handle(Admitted<Action::kPing> admitted, const protocol::Ping& ping, Reply reply) {
   reply.body(protocol::Body::Pong, [&](flatbuffers::FlatBufferBuilder& builder) {
-    return make_pong(builder, admitted.session().node_id() != 0);
+    return make_pong(builder, ping, admitted.session().node_id() != 0);
   });
 }
 

@@ -35,7 +35,10 @@ class NativeDoor final : public ListeningDoor<ClientConnection> {
  private:
   using Doors = std::vector<NativeDoor*>;
 
-  explicit NativeDoor(CoreLoop& loop) : ListeningDoor(loop) {}
+  // Only the hello shows whether a connection is from another node.
+  static constexpr std::size_t kMaxHellosWhenFull = 16;
+
+  explicit NativeDoor(CoreLoop& loop) : ListeningDoor(loop) { max_reserve_ = kMaxHellosWhenFull; }
   std::unique_ptr<ClientConnection> make(std::uint64_t id,
                                          std::unique_ptr<net::Connection> connection) override {
     return std::make_unique<ClientConnection>(*this, id, std::move(connection));

@@ -32,6 +32,19 @@ Status read_load(const protocol::NodeHeartbeat& body, NodeReport& report) {
   return {};
 }
 
+std::optional<Observations> observations_of(const protocol::NodeHeartbeat& body) {
+  if (body.peers() == nullptr) return std::nullopt;
+  Observations observations{body.commit_ms(), body.has_recent_commit()};
+  for (const protocol::PeerObservation* peer : *body.peers()) {
+    if (observations.peers.size() == kMaxObservers) break;
+    observations.peers.push_back(
+        {peer->node_id(), peer->incarnation(), peer->has_responded(), peer->silent_ms(),
+         peer->delay_ms(),
+         flatbuffers::GetString(peer->connect_error()).substr(0, kMaxConnectErrorBytes)});
+  }
+  return observations;
+}
+
 NodeReport report_of(const protocol::NodeHeartbeat& body) {
   NodeReport report{.version = body.version(),
                     .image_hash = body.image_hash(),
@@ -45,7 +58,6 @@ NodeReport report_of(const protocol::NodeHeartbeat& body) {
                     .bytes_out = body.bytes_out(),
                     .disk_bytes = body.disk_bytes(),
                     .disk_free_bytes = body.disk_free_bytes(),
-                    .peer_progress = body.peer_progress(),
                     .stopping = body.stopping(),
                     .metadata_stopped = {},
                     .storage_problem = {},
@@ -56,6 +68,7 @@ NodeReport report_of(const protocol::NodeHeartbeat& body) {
   if (const auto* problem = body.storage_problem()) report.storage_problem = problem->str();
   report.unavailable = body.unavailable();
   report.holds_upgrade = body.holds_upgrade();
+  report.observations = observations_of(body);
   report.disk_note = flatbuffers::GetString(body.disk_note());
   if (const auto* version = body.server_version()) report.server_version = version->str();
   if (const auto* failing = body.failing_pulls())
@@ -72,7 +85,8 @@ void send_kept(const NodeSessions::Answer& kept, Reply reply) {
   reply.body(protocol::Body::NodeHeartbeatReply, [&](flatbuffers::FlatBufferBuilder& builder) {
     const auto astray = builder.CreateString(kept.astray);
     return protocol::CreateNodeHeartbeatReply(builder, kept.controller, kept.epoch, kept.tail,
-                                              kept.session_ms, astray);
+                                              kept.session_ms, astray,
+                                              std::to_underlying(kept.verdict));
   });
 }
 

@@ -168,6 +168,7 @@ constexpr std::array kRequests{
     request<protocol::SafeToStop, Action::kSafeToStop>(),
     request<protocol::NodeRemove, Action::kClusterRemove>(),
     request<protocol::NodeDrain, Action::kClusterDrain>(),
+    request<protocol::NodeDemote, Action::kClusterDemote>(),
     request<protocol::NodeReplace, Action::kClusterReplace>(),
     request<protocol::UpgradeFinish, Action::kUpgradeFinish>(),
     request<protocol::BalancePause, Action::kClusterBalance>(),

@@ -65,9 +65,9 @@ class StartingDoor::Caller final : public link::FrameHandler {
                   held ? held->specific_remedy : "");
     }
     if (const auto* piece = root.body_as_Authenticate()) return authenticate(root, *piece);
-    if (root.body_type() == protocol::Body::Ping) {
+    if (const auto* ping = root.body_as_Ping()) {
       return respond(root, protocol::Body::Pong,
-                     [](auto& builder) { return make_pong(builder, true); });
+                     [ping](auto& builder) { return make_pong(builder, *ping, true); });
     }
     const auto* probe = root.body_as_NodeProbe();
     if (probe == nullptr)

@@ -92,6 +92,7 @@ constexpr Row kRows[] = {
     {Action::kSafeToStop, kKnown, "GET /api/v3/clusters/nodes/1/stop-advice"},
     {Action::kClusterRemove, kAdmin, "DELETE /api/v3/clusters/nodes/9"},
     {Action::kClusterDrain, kAdmin, R"(PUT /api/v3/clusters/nodes/9 {"draining":true})"},
+    {Action::kClusterDemote, kAdmin, R"(PUT /api/v3/clusters/nodes/9/demotion {"demoted":true})"},
     {Action::kClusterReplace, kAdmin},
     {Action::kUpgradeFinish, kAdmin, "POST /api/v3/clusters/upgrade/finish {}"},
     {Action::kClusterBalance, kAdmin, R"(PUT /api/v3/clusters/balancing {"paused":false})"},

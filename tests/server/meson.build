@@ -107,6 +107,7 @@ core_suites = {
     'core/cluster/blocked_moves_test.cc',
     'core/cluster/cluster_core_test.cc',
     'core/cluster/cluster_status_test.cc',
+    'core/cluster/verdicts_test.cc',
     'core/cluster/mirror_watch_test.cc',
     'core/cluster/problem_test.cc',
     'core/cluster/divergence_test.cc',

@@ -76,9 +76,10 @@ class Node {
   long days_left() const {
     return std::lround(static_cast<double>(server_->expiry_s() - std::time(nullptr)) / kDaySeconds);
   }
-  bool quiet() const { return server_->warnings().empty(); }
+  bool quiet() const { return server_->warnings().empty() && server_->validity().warnings.empty(); }
   bool warns_only_about(const std::string& text) const {
-    const std::vector<std::string> warnings = server_->warnings();
+    std::vector<std::string> warnings = server_->warnings();
+    for (const std::string& warning : server_->validity().warnings) warnings.push_back(warning);
     return warnings.size() == 1 && warnings.front().contains(text);
   }
 
@@ -108,6 +109,14 @@ TEST_CASE("an intermediate CA that expires is reported, with or without a CA fil
       CHECK(node.warns_only_about("CN=middle"));
     }
   }
+}
+
+TEST_CASE("a short-lived certificate is reported only in the last quarter of its lifetime") {
+  Node node;
+  node.start(node.leaf(2, -4) + node.middle(300), node.root(999));
+  CHECK(node.quiet());
+  node.start(node.leaf(2, -8) + node.middle(300), node.root(999));
+  CHECK(node.warns_only_about("expires in"));
 }
 
 TEST_CASE("the CA that anchors the chain is reported until its file has a renewal") {

@@ -269,9 +269,8 @@ TEST_CASE("files that fit nothing are refused by name; what an operator should k
 
   std::filesystem::permissions(files.key, std::filesystem::perms{0644});
   const auto warnings = Server::create(files).value()->warnings();
-  REQUIRE(warnings.size() == 2);
+  REQUIRE(warnings.size() == 1);
   CHECK(has(warnings[0], "chmod 600"));
-  CHECK(has(warnings[1], "expires in"));
 }
 
 }  // namespace

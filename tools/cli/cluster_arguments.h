@@ -31,6 +31,11 @@ struct ClusterDrain {
   bool off = false;
   Waiting waiting{};
 };
+struct ClusterDemote {
+  NodeId node = 0;
+  bool off = false;
+  std::string automatic{};  // "on", "off", or empty if a node is named
+};
 struct ClusterReplace {
   NodeId node = 0;
   bool accept_data_loss = false;

@@ -169,6 +169,25 @@ Outcome run_command(Session& session, const ClusterDrain& command) {
               sentence);
 }
 
+Outcome run_cluster_demote(Session& session, const ClusterDemote& command) {
+  client::Admin admin = session.client.admin();
+  if (!command.automatic.empty()) {
+    const bool is_on = command.automatic == "on";
+    return told(session, admin.set_automatic_demotion(is_on), {{"automatic_demotion", is_on}},
+                is_on ? "automatic demotion is on"
+                      : "automatic demotion is off: sick nodes are reported, but keep their mains");
+  }
+  if (command.node == 0)
+    return fail(ErrorCode::kBadArgument, "no node was specified",
+                "Specify a node id, or --automatic.");
+  return told(
+      session, admin.node_demote(command.node, !command.off),
+      {{"node_id", command.node}, {"demoted_by_operator", !command.off}},
+      node_name(command.node) +
+          (command.off ? " may lead partitions again, unless it is sick"
+                       : " is demoted: its mains move to other nodes, and its replicas stay"));
+}
+
 Outcome run_command(Session& session, const ClusterReplace& command) {
   client::Admin admin = session.client.admin();
   // A server before 0.3.0 closes the connection instead of rejecting the request.

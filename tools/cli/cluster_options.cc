@@ -34,6 +34,22 @@ CLI::Option* add_waiting(CLI::App& app, Waiting& waiting, const std::string& goa
   return wait;
 }
 
+void add_demote_command(CLI::App& group, Chosen& chosen) {
+  const auto demote = std::make_shared<ClusterDemote>();
+  CLI::App& app =
+      add_call(group, "demote", "Take the mains (leaders) off a node without moving its replicas",
+               chosen, [demote](Session& session) { return run_cluster_demote(session, *demote); });
+  CLI::Option* node = tools::add_number<NodeId>(app, "NODE", demote->node, "", "Id of the node", 1);
+  app.add_flag("--off", demote->off, "End the demotion, so that the node gets mains again")
+      ->needs(node);
+  app.add_option(
+         "--automatic", demote->automatic,
+         "Set whether the cluster demotes unreachable, slow and unstable nodes by itself (default: on)")
+      ->transform(CLI::IsMember({"on", "off"}).description(""))
+      ->type_name("on|off")
+      ->excludes(node);
+}
+
 void add_node_commands(CLI::App& group, ClusterValues& values, Chosen& chosen) {
   add_node(
       add_command(group, "remove", "Permanently remove a node after its replicas have been moved",
@@ -50,6 +66,7 @@ void add_node_commands(CLI::App& group, ClusterValues& values, Chosen& chosen) {
   CLI::Option* off = drain.add_flag("--off", values.drain.off,
                                     "Stop draining, so that the node accepts replicas again");
   add_waiting(drain, values.drain.waiting, "the node holds no replicas")->excludes(off);
+  add_demote_command(group, chosen);
   CLI::App& replace = add_command(
       group, "replace",
       "Check or allow that a node whose disk is lost restarts with an empty data directory", chosen,

@@ -78,6 +78,7 @@ Outcome run_command(Session& session, const ClusterNodes& command);
 Outcome run_command(Session& session, const ClusterRemove& command);
 Outcome run_command(Session& session, const ClusterAdd& command);
 Outcome run_command(Session& session, const ClusterDrain& command);
+Outcome run_cluster_demote(Session& session, const ClusterDemote& command);
 Outcome run_command(Session& session, const ClusterReplace& command);
 Outcome run_upgrade_finish(Session& session);
 Outcome run_command(Session& session, const ClusterBalance& command);

@@ -586,6 +586,17 @@ Status Admin::node_drain(NodeId node, bool on) {
   return ask_done(*impl_, request(protocol::CreateNodeDrain, node, on), Repeat::kYes);
 }
 
+Status Admin::node_demote(NodeId node, bool on) {
+  if (node == 0) return fail(ErrorCode::kBadArgument, "0 is not a valid node id");
+  ANDYX_TRY(require_ability(*impl_, kDemotesNodes, "demoting a node", "0.7.0"));
+  return ask_done(*impl_, request(protocol::CreateNodeDemote, node, on), Repeat::kYes);
+}
+
+Status Admin::set_automatic_demotion(bool on) {
+  ANDYX_TRY(require_ability(*impl_, kDemotesNodes, "automatic demotion", "0.7.0"));
+  return ask_done(*impl_, request(protocol::CreateNodeDemote, NodeId{0}, on), Repeat::kYes);
+}
+
 Status Admin::finish_upgrade() {
   ANDYX_TRY(require_ability(*impl_, kFinishesUpgrades, "finishing an upgrade", "0.6.0"));
   return ask_done(*impl_, request(protocol::CreateUpgradeFinish), Repeat::kYes);

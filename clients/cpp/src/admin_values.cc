@@ -91,7 +91,16 @@ ClusterNode cluster_node(const protocol::ClusterNode& in) {
           .server_version = text(in.server_version()),
           // The version is absent if the node has not reported, and empty if it predates 0.3.0.
           .feature_level =
-              in.server_version() == nullptr ? std::nullopt : std::optional(in.feature_level())};
+              in.server_version() == nullptr ? std::nullopt : std::optional(in.feature_level()),
+          .verdict = text(in.verdict()),
+          .evidence = text(in.evidence()),
+          .demoted = in.demoted(),
+          .demoted_by_operator = in.demoted_by_operator(),
+          .unreachable_from = in.unreachable_from() == nullptr
+                                  ? std::vector<NodeId>{}
+                                  : std::vector<NodeId>(in.unreachable_from()->begin(),
+                                                        in.unreachable_from()->end()),
+          .connect_error = text(in.connect_error())};
 }
 
 OffsetRange offset_range(const protocol::OffsetRange& in) { return {in.first(), in.last()}; }
@@ -326,7 +335,8 @@ ClusterStatus cluster_status_of(const protocol::ClusterStatusReply& in) {
                     .replicas_to_move = in.replicas_to_move(),
                     .seconds_to_move = in.seconds_to_move(),
                     .bytes_to_move = in.bytes_to_move(),
-                    .upgrade_held = in.upgrade_held()};
+                    .upgrade_held = in.upgrade_held(),
+                    .automatic_demotion = in.automatic_demotion()};
   if (in.notes() != nullptr) {
     for (const flatbuffers::String* note : *in.notes()) out.notes.push_back(note->str());
   } else {  // the response comes from a server before 0.3.0

@@ -347,7 +347,7 @@ bool MainLog::lively() const {
   const ReplicationRecord& record = core_->record();
   const auto may_join = [&](const ReplicaMember& member) {
     return !member.observer && member.alive && !record.is_in_sync(member.node) &&
-           core_->durable_of(member.node);
+           core_->durable_of(member.node) && !core_->keeps_out(member);
   };
   return log_.copy_.committed < log_.copy_.end || core_->pending() || !core_->serving() ||
          std::ranges::any_of(record.replicas, may_join);

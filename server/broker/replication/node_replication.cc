@@ -5,13 +5,9 @@
 #include <utility>
 
 #include "server/core/cluster/cluster_view.h"
+#include "server/core/cluster/observations.h"
 
 namespace andyx::server {
-namespace {
-
-constexpr std::size_t kMaxReported = 1'024;
-
-}  // namespace
 
 NodeReplication::NodeReplication(Controller& controller, FailureTimeout timeout,
                                  std::function<std::uint64_t()> heard_ms,
@@ -127,13 +123,13 @@ std::vector<PartitionId> NodeReplication::failing() const { return some_of(faili
 
 std::vector<PartitionId> NodeReplication::damaged() const {
   std::vector<PartitionId> some = some_of(damaged_);
-  if (some.size() == kMaxReported) some.push_back(kAndOthers);
+  if (some.size() == kMaxReportedPartitions) some.push_back(kAndOthers);
   return some;
 }
 
 std::vector<PartitionId> NodeReplication::unready_indexes() const {
   std::vector<PartitionId> some = some_of(unready_indexes_);
-  if (some.size() == kMaxReported) some.push_back(kAndOthers);
+  if (some.size() == kMaxReportedPartitions) some.push_back(kAndOthers);
   return some;
 }
 
@@ -143,7 +139,7 @@ std::vector<PartitionId> NodeReplication::failing_indexes() const {
 
 std::vector<PartitionId> NodeReplication::some_of(const std::set<PartitionId>& list) const {
   const std::lock_guard lock(mutex_);
-  const auto count = std::min(list.size(), kMaxReported);
+  const auto count = std::min(list.size(), kMaxReportedPartitions);
   return {list.begin(), std::next(list.begin(), static_cast<std::ptrdiff_t>(count))};
 }
 

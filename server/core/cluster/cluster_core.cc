@@ -23,6 +23,8 @@ std::string tag_of(const Wish& wish) {
     return "lost " + text(w->node_id) + "/" + text(w->incarnation);
   if (const auto* w = wish.get_if<NodeFoundCommand>())
     return "found " + text(w->node_id) + "/" + text(w->incarnation);
+  if (const auto* w = wish.get_if<JudgeNodeCommand>())
+    return "node " + text(w->node_id) + " is " + std::string(verdict_name(w->verdict));
   if (const auto* w = wish.get_if<ElectMainsCommand>())
     return "mains away from " + text(w->away_from);
   if (const auto* w = wish.get_if<ElectMainCommand>())
@@ -60,6 +62,11 @@ void ClusterCore::follow() {
   tried_.clear();
   actions_.clear();
   view_ = {};
+  verdicts_ = Verdicts(failure_timeout());
+  unfit_.clear();
+  next_demotion_ms_.clear();
+  voters_.clear();
+  resigns_ = false;
   unsettled_ = {};
   divergence_.forget_reports();
   moving_ = 0;
@@ -88,9 +95,15 @@ void ClusterCore::follow_nodes(std::int64_t now_ms) {
   });
   std::erase_if(view_.lost_since,
                 [this](const auto& each) { return !image_->find_node(each.first); });
+  std::vector<NodeId> expired;
   for (const NodeRecord& node : image_->nodes) {
     if (!node.alive) {
-      unrest_ms_ = sessions_.erase(node.id) > 0 ? now_ms : unrest_ms_;
+      if (const auto ended = sessions_.extract(node.id)) {
+        unrest_ms_ = now_ms;
+        const Session& session = ended.mapped();
+        if (session.incarnation == node.incarnation && !session.health.stopping)
+          expired.push_back(node.id);
+      }
       forget_health(node.id);
       view_.lost_since.try_emplace(node.id, now_ms);
       continue;
@@ -103,10 +116,50 @@ void ClusterCore::follow_nodes(std::int64_t now_ms) {
     forget_health(node.id);
     unrest_ms_ = now_ms;
   }
+  verdicts_.follow_nodes(*image_, now_ms);
+  if (expired.size() == 1) verdicts_.session_expired(expired.front(), *image_, now_ms);
+  verdicts_.update(*image_, now_ms);
+  update_ailing(now_ms);
+}
+
+void ClusterCore::follow_verdicts(std::int64_t now_ms) {
+  if (verdicts_.update(*image_, now_ms)) update_ailing(now_ms);
+  if (image_->feature_level < FeatureLevel::kVersion070) return;
+  for (const NodeRecord& node : image_->nodes) {
+    const auto found = verdicts_.findings().find(node.id);
+    const bool is_in_effect = found != verdicts_.findings().end() && found->second.is_in_effect;
+    const NodeVerdict verdict = is_in_effect ? found->second.verdict : NodeVerdict::kHealthy;
+    if (verdict != node.verdict)
+      propose(JudgeNodeCommand{node.id, node.incarnation, verdict}, now_ms);
+  }
+}
+
+// Below feature level 5, a verdict is not stored, so it only moves mains.
+void ClusterCore::update_ailing(std::int64_t now_ms) {
+  std::set<NodeId> ailing = unfit_;
+  for (const NodeRecord& node : image_->nodes) {
+    if (node.alive && node.is_demoted()) ailing.insert(node.id);
+  }
+  for (const auto& [node, finding] : verdicts_.findings()) {
+    if (image_->feature_level < FeatureLevel::kVersion070 && finding.is_in_effect &&
+        sessions_.contains(node))
+      ailing.insert(node);
+  }
+  if (ailing == view_.ailing) return;
+  view_.ailing = std::move(ailing);
+  unrest_ms_ = now_ms;
+}
+
+void ClusterCore::raft_seen(std::vector<NodeId> voters,
+                            const std::map<NodeId, std::uint32_t>& responses, std::int64_t now_ms) {
+  if (!active()) return;
+  voters_ = std::move(voters);
+  verdicts_.raft_seen(responses, now_ms);
 }
 
 void ClusterCore::forget_health(NodeId node) {
-  view_.ailing.erase(node);
+  unfit_.erase(node);
+  next_demotion_ms_.erase(node);
   view_.astray.erase(node);
   view_.loads.erase(node);
   divergence_.forget(node);
@@ -153,12 +206,11 @@ std::string ClusterCore::self_astray() const {
 void ClusterCore::judge(NodeId node, const NodeHealth& health, std::int64_t now_ms) {
   const bool hangs = std::max(health.oldest_write_ms, health.slowest_loop_ms) >= options_.hang_ms;
   const bool astray = health.metadata_stopped || view_.astray.contains(node);
-  if (!hangs && !health.stopping && !astray) {
-    if (view_.ailing.erase(node) > 0) unrest_ms_ = now_ms;
-    return;
-  }
-  if (view_.ailing.insert(node).second) unrest_ms_ = now_ms;
-  move_mains_from_ailing(now_ms);
+  const bool is_unfit = hangs || health.stopping || astray;
+  if (is_unfit ? unfit_.insert(node).second : unfit_.erase(node) > 0) update_ailing(now_ms);
+  verdicts_.heartbeat(node, health.observations, is_unfit, now_ms);
+  if (verdicts_.update(*image_, now_ms)) update_ailing(now_ms);
+  if (is_unfit) move_mains_from_ailing(now_ms);
 }
 
 void ClusterCore::follow_damage(NodeId node, const std::vector<PartitionId>& damaged,
@@ -259,8 +311,10 @@ void ClusterCore::tick(std::int64_t now_ms) {
     return !each.second.open && now_ms >= each.second.again_ms;
   });
   expire_sessions(now_ms);
-  move_mains_from_ailing(now_ms);
   replace_unreachable_mains(now_ms);
+  follow_verdicts(now_ms);
+  move_mains_from_ailing(now_ms);
+  if (view_.ailing.contains(options_.self) && !unfit_.contains(options_.self)) resign(now_ms);
   replace_mains_without_index(now_ms);
   raise_feature_level(now_ms);
   arrange(now_ms);
@@ -307,6 +361,28 @@ Result<RaiseFeatureLevelCommand> ClusterCore::plan_upgrade() const {
   return raise;
 }
 
+// If most voters had really failed, this node could not commit their expiry anyway.
+bool ClusterCore::doubts_itself(std::int64_t now_ms) const {
+  const auto is_silent = [&](NodeId voter) {
+    const auto session = sessions_.find(voter);
+    return voter != options_.self && session != sessions_.end() &&
+           !session->second.health.stopping &&
+           (session->second.closed ||
+            verdicts_.silent_ms(voter, now_ms) >= options_.session_ms / 2);
+  };
+  if (static_cast<std::size_t>(std::ranges::count_if(voters_, is_silent)) * 2 > voters_.size())
+    return true;
+  return verdicts_.is_deaf(options_.self, now_ms);
+}
+
+// The pause outlasts this node's term, so that the role does not circulate if no node is better.
+void ClusterCore::resign(std::int64_t now_ms) {
+  constexpr std::int64_t kResignAgainMs = 3'000;
+  if (now_ms < next_resignation_ms_) return;
+  next_resignation_ms_ = now_ms + failure_timeout().scale(kResignAgainMs);
+  resigns_ = true;
+}
+
 void ClusterCore::expire_sessions(std::int64_t now_ms) {
   // The other nodes disconnect from a controller that has removed itself.
   if (!image_->find_node(options_.self)) return;
@@ -317,6 +393,10 @@ void ClusterCore::expire_sessions(std::int64_t now_ms) {
     const bool lasts =
         now_ms < session.until_ms || (!session.closed && now_ms < inherited_until_ms_);
     if (node == options_.self || (lasts && !leaves)) continue;
+    if (!session.health.stopping && doubts_itself(now_ms)) {
+      resign(now_ms);
+      continue;
+    }
     if (!is_open(tag_of(NodeLostCommand{node, session.incarnation})))
       lead_by_whole_copies(now_ms, node);
     propose(NodeLostCommand{node, session.incarnation}, now_ms);
@@ -325,21 +405,36 @@ void ClusterCore::expire_sessions(std::int64_t now_ms) {
 
 void ClusterCore::move_mains_from_ailing(std::int64_t now_ms) {
   for (const NodeId node : view_.ailing) {
-    if (!leads_movable(node)) continue;
+    // A main hands over to a replica with a more recent log even if that is demoted. The pause lets
+    // the other replicas catch up before they lead again.
+    const bool is_paced = !unfit_.contains(node);
+    if ((is_paced && now_ms < next_demotion_ms_[node]) || !leads_movable(node)) continue;
+    if (is_paced) next_demotion_ms_[node] = now_ms + kReplaceAgainMs;
     lead_by_whole_copies(now_ms, node);
     std::vector<NodeId> avoid;
-    std::ranges::copy_if(view_.ailing, std::back_inserter(avoid),
+    std::ranges::copy_if(worse_mains_than(node), std::back_inserter(avoid),
                          [node](NodeId other) { return other != node; });
     propose(ElectMainsCommand{node, std::move(avoid)}, now_ms);
   }
 }
 
+// A demoted node is still a better main than one that hangs or stops. An election can prefer the
+// healthy nodes only if the verdicts are stored.
+const std::set<NodeId>& ClusterCore::worse_mains_than(NodeId node) const {
+  const bool stores_verdicts = image_->feature_level >= FeatureLevel::kVersion070;
+  return stores_verdicts && unfit_.contains(node) ? unfit_ : view_.ailing;
+}
+
 bool ClusterCore::leads_movable(NodeId node) const {
   if (image_->loads.of(node).mains == 0) return false;
+  const std::set<NodeId>& worse = worse_mains_than(node);
+  const auto could_lead = [&](NodeId other) {
+    return other != node && sessions_.contains(other) && !worse.contains(other);
+  };
+  const bool considers_eligible = stops_fetches(image_->find_node(node)->verdict);
   const auto movable = [&](const PartitionRecord& p) {
-    return p.main == node && std::ranges::any_of(p.in_sync, [&](NodeId other) {
-             return other != node && view_.may_lead(*image_, other);
-           });
+    return p.main == node && (std::ranges::any_of(p.in_sync, could_lead) ||
+                              (considers_eligible && std::ranges::any_of(p.eligible, could_lead)));
   };
   return std::ranges::any_of(image_->loads.replicas_of(node).list(), [&](const PartitionRef& ref) {
     return movable(image_->partition(ref));
@@ -356,19 +451,43 @@ void ClusterCore::replace_unreachable_mains(std::int64_t now_ms) {
   std::erase_if(suspects_, [&](const auto& each) {
     return !reported.contains(each.first) && now_ms >= each.second.replaced_ms + kReplaceAgainMs;
   });
+  FailedFetches failed;
   for (const auto& [id, reporters] : reported) {
     for (const NodeId node : reporters) {
       const PartitionRef* const ref = image_->loads.replicas_of(node).find(id);
       if (ref == nullptr) continue;
-      replace_if_unreachable(ref->topic, image_->partition(*ref), reporters, now_ms);
+      replace_if_unreachable(ref->topic, image_->partition(*ref), reporters, failed, now_ms);
       break;
+    }
+  }
+  report_failed_fetches(failed, now_ms);
+}
+
+// Trouble with a few partitions says nothing about their main's node.
+void ClusterCore::report_failed_fetches(const FailedFetches& failed, std::int64_t now_ms) {
+  for (const auto& [main, counts] : failed) {
+    const auto is_many = [&](const auto& each) {
+      return 2 * each.second * image_->nodes.size() >
+             std::min<std::size_t>(image_->loads.of(main).mains, kMaxReportedPartitions);
+    };
+    if (std::ranges::none_of(counts, is_many)) continue;
+    std::map<NodeId, std::size_t> shared;
+    for (const PartitionRef& ref : image_->loads.replicas_of(main).list()) {
+      const PartitionRecord& partition = image_->partition(ref);
+      for (const NodeId node : partition.replicas) {
+        if (partition.main == main && node != main && sessions_.contains(node)) ++shared[node];
+      }
+    }
+    for (const auto& [follower, count] : counts) {
+      if (2 * count > std::min(shared[follower], kMaxReportedPartitions))
+        verdicts_.fetches_fail(follower, main, shared.size(), now_ms);
     }
   }
 }
 
 void ClusterCore::replace_if_unreachable(TopicId topic, const PartitionRecord& partition,
                                          const std::vector<NodeId>& reporters,
-                                         std::int64_t now_ms) {
+                                         FailedFetches& failed, std::int64_t now_ms) {
   if (partition.main == 0) return;
   const auto [at, is_new] = suspects_.try_emplace(partition.partition_id);
   Suspect& suspect = at->second;
@@ -380,16 +499,22 @@ void ClusterCore::replace_if_unreachable(TopicId topic, const PartitionRecord& p
   std::size_t failing = 0;
   NodeId successor = 0;
   for (const NodeId node : reporters) {
-    const bool counts = node != partition.main &&
-                        std::ranges::find(partition.in_sync, node) != partition.in_sync.end() &&
-                        sessions_.at(node).health.version >= suspect.since;
-    if (!counts) continue;
+    if (node == partition.main || sessions_.at(node).health.version < suspect.since) continue;
+    // A main whose replica is corrupt, or is the only complete one, has another reason to reject.
+    if (partition.in_sync.size() + partition.eligible.size() > 1 &&
+        !view_.is_damaged(partition.partition_id, partition.main))
+      ++failed[partition.main][node];
+    // The main removes such followers from the in-sync set before they report it.
+    if (!holds(partition.in_sync, node) && !holds(partition.eligible, node)) continue;
     ++failing;
     const auto damaged = [&](NodeId one) { return view_.is_damaged(partition.partition_id, one); };
     const bool better = successor == 0 || (damaged(successor) && !damaged(node));
     if (better && view_.may_lead(*image_, node)) successor = node;
   }
-  const std::size_t others = partition.in_sync.size() - 1;
+  const auto is_online = [this](NodeId node) { return sessions_.contains(node); };
+  const std::size_t others =
+      partition.in_sync.size() - 1 +
+      static_cast<std::size_t>(std::ranges::count_if(partition.eligible, is_online));
   if (failing * 2 <= others || successor == 0) return;
   if (now_ms < suspect.replaced_ms + kReplaceAgainMs) return;
   suspect.replaced_ms = now_ms;
@@ -447,7 +572,7 @@ void ClusterCore::arrange(std::int64_t now_ms) {
 void ClusterCore::propose(Wish wish, std::int64_t now_ms) {
   std::string tag = tag_of(wish);
   const bool failover = wish.holds<NodeLostCommand>() || wish.holds<NodeFoundCommand>() ||
-                        wish.holds<ElectMainsCommand>();
+                        wish.holds<ElectMainsCommand>() || wish.holds<JudgeNodeCommand>();
   if (!failover && tried_.size() >= limits::kMaxClusterActions) return;
   const auto [tried, is_new] = tried_.try_emplace(tag);
   if (!is_new && (tried->second.open || now_ms < tried->second.again_ms)) return;

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,7 @@
 #include "server/core/cluster/divergence.h"
 #include "server/core/cluster/failure_timeout.h"
 #include "server/core/cluster/scores.h"
+#include "server/core/cluster/verdicts.h"
 #include "server/core/metadata/proposal.h"
 
 namespace andyx::server {
@@ -37,6 +39,7 @@ struct NodeHealth {
   DiskUse disks{};
   std::vector<PartitionId> unready_indexes{};
   bool holds_upgrade = false;
+  std::optional<Observations> observations{};
 };
 
 struct ClusterOptions {
@@ -54,7 +57,7 @@ struct ClusterAction {
 
 class ClusterCore {
  public:
-  explicit ClusterCore(ClusterOptions options) : options_(options) {}
+  explicit ClusterCore(ClusterOptions options) : options_(options), verdicts_(failure_timeout()) {}
 
   // This node has become the controller: every node begins with a whole session. What was open
   // before is forgotten.
@@ -73,6 +76,9 @@ class ClusterCore {
   // Shortens the session only if `connection` carried the latest heartbeat. A node closes others
   // when it no longer needs them, such as the one over which it joined.
   void connection_closed(NodeId node, std::int64_t now_ms, std::uint64_t connection = 0);
+  // `responses` counts the Raft responses of each other member of the group.
+  void raft_seen(std::vector<NodeId> voters, const std::map<NodeId, std::uint32_t>& responses,
+                 std::int64_t now_ms);
   // Every 50 to 100 ms.
   void tick(std::int64_t now_ms);
   // What became of an action; a refused one comes again later, if it is still wanted.
@@ -80,6 +86,9 @@ class ClusterCore {
 
   // Everything since the last call.
   std::vector<ClusterAction> take_actions() { return std::exchange(actions_, {}); }
+  // Returns true if another node should become the controller now, because this one is demoted or
+  // is probably the reason why most heartbeats are missing.
+  bool take_resignation() { return std::exchange(resigns_, false); }
 
   // Returns the command that raises the feature level to that of the newest node, even if nodes
   // hold it. Fails with kUnsupportedVersion if a node is offline or older, and with kNoController
@@ -87,6 +96,7 @@ class ClusterCore {
   Result<RaiseFeatureLevelCommand> plan_upgrade() const;
 
   const ClusterView& view() const { return view_; }
+  const Verdicts& verdicts() const { return verdicts_; }
   // How this node's own image differs from that of most nodes: it must not lead. Empty: it does
   // not.
   std::string self_astray() const;
@@ -118,7 +128,14 @@ class ClusterCore {
   };
 
   bool active() const { return leading_ && image_ != nullptr; }
+  FailureTimeout failure_timeout() const {
+    return {static_cast<std::uint32_t>(options_.session_ms)};
+  }
   void follow_nodes(std::int64_t now_ms);
+  void follow_verdicts(std::int64_t now_ms);
+  void update_ailing(std::int64_t now_ms);
+  bool doubts_itself(std::int64_t now_ms) const;
+  void resign(std::int64_t now_ms);
   void forget_health(NodeId node);
   void compare(NodeId node, const NodeHealth& health);
   void judge(NodeId node, const NodeHealth& health, std::int64_t now_ms);
@@ -130,11 +147,16 @@ class ClusterCore {
   NodeId whole_successor(const PartitionRecord& partition) const;
   void lead_by_ready_indexes(std::int64_t now_ms, NodeId away_from);
   void replace_mains_without_index(std::int64_t now_ms);
+  const std::set<NodeId>& worse_mains_than(NodeId node) const;
   bool leads_movable(NodeId node) const;
   bool is_open(const std::string& tag) const;
   void replace_unreachable_mains(std::int64_t now_ms);
+  // Counts failing fetches by main and follower.
+  using FailedFetches = std::map<NodeId, std::map<NodeId, std::size_t>>;
   void replace_if_unreachable(TopicId topic, const PartitionRecord& partition,
-                              const std::vector<NodeId>& reporters, std::int64_t now_ms);
+                              const std::vector<NodeId>& reporters, FailedFetches& failed,
+                              std::int64_t now_ms);
+  void report_failed_fetches(const FailedFetches& failed, std::int64_t now_ms);
   void update_rooms();
   void arrange(std::int64_t now_ms);
   void propose(Wish wish, std::int64_t now_ms);
@@ -149,6 +171,12 @@ class ClusterCore {
   std::map<PartitionId, Suspect> suspects_;
   std::map<std::string, Tried> tried_;  // at most limits::kMaxClusterActions open, and refused ones
   ClusterView view_;
+  Verdicts verdicts_;
+  std::set<NodeId> unfit_;  // the ailing nodes that have reported the reason themselves
+  std::map<NodeId, std::int64_t> next_demotion_ms_;  // when mains may move off a node again
+  std::vector<NodeId> voters_;
+  bool resigns_ = false;
+  std::int64_t next_resignation_ms_ = 0;
   Divergence divergence_;
   std::vector<ClusterAction> actions_;
   std::int64_t inherited_until_ms_ = 0;  // until then, silence ends no session

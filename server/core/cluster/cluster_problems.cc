@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "protocol/base/count_text.h"
@@ -38,18 +39,26 @@ Problem offline_problem(const ClusterCondition& cluster) {
   return found;
 }
 
-// Reports the state of the partitions as effects if offline nodes explain it.
+// Reports the state of the partitions as effects if offline or sick nodes explain it.
 void add_availability_problems(const ClusterCondition& cluster, std::vector<std::string>& notes,
                                Problems& all) {
   const auto unavailable = take_notes(notes, " no main and cannot be written or read");
   const auto under_replicated = take_notes(notes, " fewer in-sync replicas than ");
+  Problems causes = problems_of(cluster.findings);
+  for (const Problem& cause : causes) std::erase(notes, cause.summary);
   if (Problem offline = offline_problem(cluster); !offline.nodes.empty()) {
     std::erase(notes, count_text(offline.nodes.size(), "node is", "nodes are") + " offline");
+    causes.insert(causes.begin(), std::move(offline));
+  }
+  const auto cause = std::ranges::find(causes, true, &Problem::is_error);
+  const bool is_explained = cause != causes.end();
+  if (is_explained) {
     for (const auto& effects :
          {unavailable, under_replicated, take_notes(notes, " metadata voters are online")})
-      offline.effects.insert(offline.effects.end(), effects.begin(), effects.end());
-    return all.push_back(std::move(offline));
+      cause->effects.insert(cause->effects.end(), effects.begin(), effects.end());
   }
+  std::ranges::move(causes, std::back_inserter(all));
+  if (is_explained) return;
   if (!unavailable.empty()) all.emplace_back(problems::kPartitionsUnavailable, unavailable.front());
   if (under_replicated.empty()) return;
   Problem& found = all.emplace_back(problems::kUnderReplicated,
@@ -62,7 +71,8 @@ void add_member_problems(const ClusterCondition::Member& node, bool is_silent, P
   if (!node.note.empty()) {
     Problem& noted =
         all.emplace_back(problems::kNodeNote, fmt::format("node {} {}", node.id, node.note));
-    noted.is_error = node.status != "online" && node.status != "draining";
+    noted.is_error =
+        node.status != "online" && node.status != "draining" && node.status != "demoted";
     noted.nodes = {node.id};
   }
   if (node.disk_bytes > 0 && node.disk_free_bytes < kLowDiskBytes) {
@@ -105,7 +115,10 @@ Problems cluster_problems(const ClusterCondition& cluster, const std::vector<Nod
   }
   add_availability_problems(cluster, notes, all);
   for (const ClusterCondition::Member& node : cluster.nodes) {
-    if (node.is_alive) add_member_problems(node, std::ranges::count(silent, node.id) > 0, all);
+    const auto found = cluster.findings.find(node.id);
+    const bool is_sick = found != cluster.findings.end() && found->second.is_sick();
+    if (node.is_alive)
+      add_member_problems(node, !is_sick && std::ranges::count(silent, node.id) > 0, all);
   }
   if (cluster.discarded > 0) {
     all.emplace_back(

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "server/core/cluster/findings.h"
 #include "server/core/cluster/problem.h"
 
 namespace andyx::server {
@@ -25,6 +26,7 @@ struct ClusterCondition {
   std::uint64_t discarded = 0;
   std::vector<std::string> notes{};
   std::vector<Member> nodes{};
+  Findings findings{};  // A controller before 0.7.0 has none.
 };
 
 // `silent` lists the nodes that have not reported their own problems.

@@ -64,7 +64,7 @@ bool is_under_replicated(const Topic& topic, const PartitionRecord& partition,
 std::size_t online_voters(const Image& image, const ClusterFacts& facts) {
   return static_cast<std::size_t>(std::ranges::count_if(facts.voters, [&](NodeId id) {
     const auto node = image.find_node(id);
-    return node && node->alive;
+    return node && node->alive && !finding_of(id, facts).lacks_raft;
   }));
 }
 
@@ -117,12 +117,14 @@ std::string advice_without_controller(const Image& image, const ClusterFacts& fa
                   "force-recover");
 }
 
-// Returns the online nodes that have sent no heartbeat to this controller. A new controller treats
-// them as online until their sessions expire.
+// Returns the online nodes that have sent no heartbeat to this controller, or that their observers
+// have yet to reach. A new controller treats them as online until their sessions expire.
 std::vector<NodeId> unreported_nodes(const Image& image, const ClusterFacts& facts) {
   std::vector<NodeId> nodes;
   for (const NodeRecord& node : image.nodes) {
-    if (node.alive && !facts.reports.contains(node.id)) nodes.push_back(node.id);
+    const NodeFinding& finding = finding_of(node.id, facts);
+    const bool is_new = finding.verdict == NodeVerdict::kStarting && !finding.is_sick();
+    if (node.alive && (is_new || !facts.reports.contains(node.id))) nodes.push_back(node.id);
   }
   return nodes;
 }
@@ -339,6 +341,11 @@ Notes notes_of(const Image& image, const NodeRecord& node, const ClusterFacts& f
   if (std::string drain = drain_note(image, node); !drain.empty())
     notes.push_back(std::move(drain));
   if (is_held(node.id, facts)) notes.push_back(hold_note(*facts.hold));
+  if (node.demoted_by_operator) {
+    notes.push_back(
+        "was demoted by an operator: to let it lead partitions again, run andyx-cli cluster demote " +
+        std::to_string(node.id) + " --off");
+  }
   if (node.left_behind) {
     notes.emplace_back(
         "was absent when the cluster moved to new addresses or was forked: start it with a join "
@@ -382,7 +389,8 @@ std::string_view cluster_word(const Image& image, const PartitionCounts& counts,
                               const ClusterFacts& facts) {
   bool all_lead = true;
   for (const NodeRecord& node : image.nodes)
-    all_lead = all_lead && !is_away(node) && why_it_leads_nothing(node.id, facts).empty();
+    all_lead = all_lead && !is_away(node) && why_it_leads_nothing(node.id, facts).empty() &&
+               !finding_of(node.id, facts).is_sick();
   const auto needs_repair = [](const auto& report) {
     return !report.second.damaged.empty() || !report.second.unready_indexes.empty();
   };
@@ -394,6 +402,12 @@ std::string_view cluster_word(const Image& image, const PartitionCounts& counts,
 }
 
 }  // namespace
+
+const NodeFinding& finding_of(NodeId node, const ClusterFacts& facts) {
+  static const NodeFinding kNothing;
+  const auto found = facts.findings.find(node);
+  return found == facts.findings.end() ? kNothing : found->second;
+}
 
 void drop_stale_reports(const Image& image, std::map<NodeId, NodeReport>& reports) {
   std::erase_if(reports, [&](const auto& each) { return !image.find_node(each.first); });
@@ -497,6 +511,8 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
         "until there is a controller, a partition cannot be read if its main is offline, and confirms nothing if an in-sync replica is offline");
   }
   if (away > 0) notes.push_back(counted(away, "node", "is", "are") + " offline");
+  const Problems observed = problems_of(facts.findings);
+  for (const Problem& problem : observed) notes.push_back(problem.summary);
   if (summary.without_main > 0) {
     notes.push_back(counted(summary.without_main, "partition", "has", "have") +
                     " no main and cannot be written or read");
@@ -520,8 +536,8 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
   }
   notes.insert(notes.end(), facts.backup_notes.begin(), facts.backup_notes.end());
   summary.note = joined(notes, "; ");
-  summary.healthy = summary.status == "online" && unreported.empty() && !stopping &&
-                    summary.zone_violations == 0 && !summary.voters_violate_zones;
+  summary.healthy = summary.status == "online" && unreported.empty() && observed.empty() &&
+                    !stopping && summary.zone_violations == 0 && !summary.voters_violate_zones;
   return summary;
 }
 
@@ -531,6 +547,7 @@ std::string_view status_word(const NodeRecord& node, const ClusterFacts& facts) 
   if (!facts.silence.empty() && node.id != facts.self) return "unknown";
   if (is_stopping(node.id, facts) || !why_it_leads_nothing(node.id, facts).empty())
     return "disconnecting";
+  if (node.is_demoted() || finding_of(node.id, facts).is_in_effect) return "demoted";
   return node.draining ? "draining" : "online";
 }
 

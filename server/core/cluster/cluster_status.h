@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/core/cluster/findings.h"
 #include "server/core/cluster/node_sessions.h"
 #include "server/core/metadata/image.h"
 
@@ -27,6 +28,7 @@ struct ClusterFacts {
   NodeId self = 0;                          // the node that responds
   std::optional<Error> hold{};              // why `self` does not serve clients
   std::vector<std::string> backup_notes{};  // only the controller has any
+  Findings findings{};
 };
 
 // Removes what no longer holds from the controller's latest reports. Of an offline node, only the
@@ -49,8 +51,9 @@ struct ClusterSummary : PartitionCounts {
   // "online": every node is there, every partition has its main and all of its copies in sync.
   // "recovering": the same, but for copies that are not in sync yet, or damaged, or without a
   // ready key index, or for nodes that have yet to become voters.
-  // "partially-online": a node is away or leads nothing, or a partition has no main. "offline": no
-  // controller, so nothing can be decided, or the responding node does not serve clients.
+  // "partially-online": a node is away, sick or leads nothing, or a partition has no main.
+  // "offline": no controller, so nothing can be decided, or the responding node does not serve
+  // clients.
   std::string_view status{};
   std::vector<std::string> notes{};
   std::string note{};  // `notes`, separated by "; "
@@ -73,8 +76,12 @@ bool metadata_in_database(const Image& image);
 
 // "online", "offline", "draining", "disconnecting": its mains move away, because it is about to
 // stop, stores nothing, or does not have the metadata as they should be. "not-ready": it
-// does not serve clients. "unknown": it was online when there last was a controller.
+// does not serve clients. "demoted": by a verdict or an operator. "unknown": it was online when
+// there last was a controller.
 std::string_view status_word(const NodeRecord& node, const ClusterFacts& facts);
+
+// Returns what is known about the node, which is nothing if it is healthy.
+const NodeFinding& finding_of(NodeId node, const ClusterFacts& facts);
 
 // Of a node that drains: why its copies cannot all move away, and what to do; to be read behind its
 // name. Empty: they can, or have.

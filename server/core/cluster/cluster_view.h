@@ -15,7 +15,8 @@
 namespace andyx::server {
 
 struct ClusterView {
-  // Hung, about to stop, or without the metadata as they should be: lead nothing more.
+  // The nodes that should lead nothing: those that are demoted, and those that report that they
+  // hang, are about to stop, or lack the correct metadata.
   std::set<NodeId> ailing;
   std::map<NodeId, std::string> astray;       // how the image of each differs (divergence.h)
   std::map<NodeId, std::int64_t> lost_since;  // BOOTTIME ms since which a session is away

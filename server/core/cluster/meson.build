@@ -17,6 +17,8 @@ cluster_core_sources = files(
   'introduction.cc',
   'isolation.cc',
   'safe_to_stop.cc',
+  'findings.cc',
+  'verdicts.cc',
   'voters.cc',
   'whereabouts.cc',
 )

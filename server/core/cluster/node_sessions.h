@@ -9,6 +9,7 @@
 
 #include "protocol/base/error.h"
 #include "server/core/cluster/measured_load.h"
+#include "server/core/cluster/observations.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
@@ -25,7 +26,6 @@ struct NodeReport {
   std::uint32_t mains = 0;
   std::uint64_t bytes_in = 0, bytes_out = 0;  // of clients, to and from its mains
   std::uint64_t disk_bytes = 0, disk_free_bytes = 0;
-  std::uint64_t peer_progress = 0;
   bool stopping = false;
   std::string metadata_stopped;  // why it follows the metadata no more; empty: it does
   std::string storage_problem;   // why it stores nothing, and what to do; empty: it does
@@ -38,6 +38,7 @@ struct NodeReport {
   std::uint32_t unavailable = 0;
   std::vector<PartitionId> unready_indexes{}, failing_indexes{};
   bool holds_upgrade = false;
+  std::optional<Observations> observations{};  // empty before 0.7.0
 };
 
 class NodeSessions {
@@ -50,6 +51,7 @@ class NodeSessions {
     std::string astray;  // how its image differs from what it should be; empty: it does not
     // When the heartbeat was sent, in ms of BOOTTIME; set by its sender. 0: it proves no session.
     std::uint64_t sent_ms = 0;
+    NodeVerdict verdict = NodeVerdict::kHealthy;
   };
   virtual ~NodeSessions() = default;
 

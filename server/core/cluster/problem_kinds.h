@@ -25,6 +25,47 @@ inline constexpr ProblemKind kNodeOffline{
         "Restart the node. If a node is permanently lost, add a replacement, then drain and remove the lost node.",
     .origin = ProblemOrigin::kCluster,
     .is_error = true};
+inline constexpr ProblemKind kNodeUnreachable{
+    .code = "node_unreachable",
+    .meaning =
+        "A node sends heartbeats, but most other nodes cannot exchange requests or Raft messages with it.",
+    .remedy =
+        "Check the node's firewall, its advertised address in DNS, and the MTU of its network. It gets its mains back automatically after it has recovered.",
+    .origin = ProblemOrigin::kCluster,
+    .is_error = true};
+inline constexpr ProblemKind kNodeSlow{
+    .code = "node_slow",
+    .meaning =
+        "The commits or responses of a node are persistently much slower than those of the other nodes.",
+    .remedy =
+        "Check the node's disks, its CPU and its network. It rejoins the in-sync sets automatically after it has recovered.",
+    .origin = ProblemOrigin::kCluster,
+    .is_error = true};
+inline constexpr ProblemKind kNodeUnstable{
+    .code = "node_unstable",
+    .meaning = "A node has repeatedly gone offline and come back without a restart.",
+    .remedy =
+        "Check the node's network, and whether its process or machine is being paused. It rejoins the in-sync sets automatically after it has recovered.",
+    .origin = ProblemOrigin::kCluster,
+    .is_error = true};
+inline constexpr ProblemKind kLinkFailing{
+    .code = "link_failing",
+    .meaning = "One node cannot reach another one, and it is not known which of them is at fault.",
+    .remedy = "Check the network and the firewalls between the two nodes.",
+    .origin = ProblemOrigin::kCluster};
+inline constexpr ProblemKind kConnectionsFailing{
+    .code = "connections_failing",
+    .meaning = "The existing connections to a node work, but other nodes cannot open new ones.",
+    .remedy =
+        "Check the node's certificate, its firewall and its limit on open files. Do not restart other nodes until then, because they could not connect to it again.",
+    .origin = ProblemOrigin::kCluster,
+    .is_error = true};
+inline constexpr ProblemKind kCertificateExpiring{
+    .code = "certificate_expiring",
+    .meaning =
+        "The certificate of a node, or a CA in its chain, expires within 30 days and has less than a quarter of its lifetime left. It is an error if the certificate is not valid now.",
+    .remedy =
+        "Replace the files named by tls-cert and tls-key, or by tls-ca. The node reloads them without a restart."};
 inline constexpr ProblemKind kPartitionsUnavailable{
     .code = "partitions_unavailable",
     .meaning = "Partitions have no main (leader) although all nodes are online.",
@@ -219,7 +260,8 @@ inline constexpr ProblemKind kWrongClock{
     .remedy = "Synchronize the clocks of all nodes, for example with NTP."};
 inline constexpr ProblemKind kLimitNearlyReached{
     .code = "limit_nearly_reached",
-    .meaning = "A tenant or the cluster uses at least 80% of a limit.",
+    .meaning =
+        "A tenant, a node or the cluster uses at least 80% of a limit. It is an error if a node has reached max-connections.",
     .remedy = "Delete what is no longer used. Each limit has its own advice."};
 inline constexpr ProblemKind kIgnoredConfiguration{
     .code = "ignored_configuration",
@@ -280,6 +322,12 @@ inline constexpr ProblemKind kBackupStateUnknown{
 
 inline constexpr std::array kAll{&kNoController,
                                  &kNodeOffline,
+                                 &kNodeUnreachable,
+                                 &kNodeSlow,
+                                 &kNodeUnstable,
+                                 &kLinkFailing,
+                                 &kConnectionsFailing,
+                                 &kCertificateExpiring,
                                  &kPartitionsUnavailable,
                                  &kUnderReplicated,
                                  &kNodeNote,

@@ -129,15 +129,34 @@ SafeToStop check_metadata(const Image& image, const NodeRecord& stopping,
           permanent};
 }
 
+// The other checks count on every node that is online.
+SafeToStop check_other_nodes(const Image& image, NodeId node, Findings findings) {
+  std::erase_if(findings, [&](const auto& each) {
+    const auto record = image.find_node(each.first);
+    return !record || !record->alive;
+  });
+  for (const Problem& problem : problems_of(findings)) {
+    if (std::ranges::count(problem.nodes, node) == 0)
+      return {false, problem.summary + ". Repair that before you stop another node"};
+  }
+  for (const auto& [other, finding] : findings) {
+    if (other != node && finding.verdict == NodeVerdict::kStarting)
+      return {false, "the other nodes have not reached node " + std::to_string(other) +
+                         " since its start"};
+  }
+  return {};
+}
+
 }  // namespace
 
 SafeToStop safe_to_stop(const Image& image, NodeId node, const std::vector<NodeId>& voters,
-                        const UnreadyIndexes& unready) {
+                        const UnreadyIndexes& unready, const Findings& findings) {
   const auto record = image.find_node(node);
   if (!record) return {false, "the cluster has no node " + std::to_string(node), true};
   SafeToStop verdict = check_partitions(image, *record);
   add_reason(verdict, check_key_indexes(image, node, unready));
   add_reason(verdict, check_metadata(image, *record, voters));
+  add_reason(verdict, check_other_nodes(image, node, findings));
   return verdict;
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "server/core/cluster/findings.h"
 #include "server/core/metadata/image.h"
 #include "server/core/metadata/unready_indexes.h"
 
@@ -16,6 +17,6 @@ struct SafeToStop {
 };
 // `voters`: of the metadata, at present.
 SafeToStop safe_to_stop(const Image& image, NodeId node, const std::vector<NodeId>& voters,
-                        const UnreadyIndexes& unready = {});
+                        const UnreadyIndexes& unready = {}, const Findings& findings = {});
 
 }  // namespace andyx::server

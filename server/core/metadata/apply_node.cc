@@ -213,8 +213,12 @@ Outcome RegisterNodeCommand::apply(Image& image, TimeUs time_us) const {
     if (auto status = check_zone_name(zone); !status) return {.status = status};
     node.zone = zone;
   }
-  if (known) node.draining = known->draining;
+  if (known) {
+    node.draining = known->draining;
+    node.demoted_by_operator = known->demoted_by_operator;
+  }
   if (known && known->incarnation == node.incarnation) {
+    node.verdict = known->verdict;
     node.registered_us = known->registered_us;
     node.kafka_listeners = known->kafka_listeners;
     if (checks_disks(image)) node.peer_life = std::max(peer_life, known->peer_life);

@@ -95,7 +95,9 @@ Result<PartitionRecord> record_after(const Image& image, const ChangeInSyncComma
   const auto found = find_partition(image, command.topic_id, command.partition);
   if (!found) return std::unexpected(found.error());
   ReplicationRecord record = replication_record(image, *found->record);
-  if (auto status = change_in_sync(record, command.proposal); !status)
+  const Leavers leavers =
+      image.feature_level >= FeatureLevel::kVersion070 ? Leavers::kTogether : Leavers::kInTurn;
+  if (auto status = change_in_sync(record, command.proposal, leavers); !status)
     return std::unexpected(status.error());
   PartitionRecord changed = *found->record;
   PartitionRecord with_new_set = changed;
@@ -136,6 +138,13 @@ Result<PartitionRecord> record_after(const Image& image, const ElectMainCommand&
   // Wanted as it is: only who names the epoch wants a new one of the same main.
   if (command.node != 0 && command.node == found->record->main && !same_epoch)
     return *found->record;
+  if (const auto node = image.find_node(command.node);
+      node && node->is_demoted() && command.main_epoch == 0 && !command.forced) {
+    return fail(
+        ErrorCode::kNotInSync,
+        "node " + std::to_string(node->id) + " is demoted, so it would lose the main again",
+        "Specify another node, or end the demotion. andyx-cli cluster status shows its cause.");
+  }
   ReplicationRecord record = replication_record(image, *found->record);
   const Status elected = command.forced      ? force_main(record, command.node)
                          : command.node == 0 ? elect_another(image, record)
@@ -156,6 +165,7 @@ Outcome ElectMainsCommand::apply(Image& image, TimeUs) const {
     return refused(ErrorCode::kUnknownNode, "the cluster has no node " + std::to_string(away_from));
   }
   Successors successors(image, away_from, avoid);
+  if (stops_fetches(image.find_node(away_from)->verdict)) successors.consider_eligible();
   std::uint64_t moved = 0;
   change_partitions(image, away_from, [&](const Topic&, ReplicationRecord& record) {
     if (record.main == away_from) moved += successors.elect(record);

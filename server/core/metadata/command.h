@@ -544,6 +544,21 @@ struct NoteOutputsCommand {
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
+struct JudgeNodeCommand {
+  NodeId node_id = 0;
+  std::uint64_t incarnation = 0;
+  NodeVerdict verdict = NodeVerdict::kHealthy;
+  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+// An operator's demotion of a node. For the node 0, it turns automatic demotion on or off.
+struct DemoteNodeCommand {
+  NodeId node_id = 0;
+  bool on = false;
+  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
 // These three fail with kSchemaConflict if the registry is no longer as it was checked.
 struct RegisterSchemaCommand {
   SubjectRevision checked{};
@@ -584,7 +599,8 @@ struct Command
             ConfigureGroupCommand, AssignReplicasCommand, ConfigureClusterCommand,
             SetClientQuotasCommand, LoseReplicaCommand, ChangePartitionsCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
-            ConfigureSubjectCommand, SalvageTopicCommand, MuteProblemsCommand, NoteOutputsCommand> {
+            ConfigureSubjectCommand, SalvageTopicCommand, MuteProblemsCommand, NoteOutputsCommand,
+            JudgeNodeCommand, DemoteNodeCommand> {
   using OneOf::OneOf;
 };
 
@@ -605,7 +621,7 @@ struct Wish
             ConfigureClusterCommand, SetClientQuotasCommand, LoseReplicaCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
             ConfigureSubjectCommand, CatchUpProposal, SalvageTopicCommand, MuteProblemsCommand,
-            NoteOutputsCommand> {
+            NoteOutputsCommand, JudgeNodeCommand, DemoteNodeCommand> {
   using OneOf::OneOf;
 };
 

@@ -142,6 +142,8 @@ std::uint64_t hash_content(const NodeRecord& node) {
     hash.text(node.zone).number(node.left_behind).number(node.replaceable);
   for (const KafkaListener& listener : node.kafka_listeners)
     hash.number(kKafkaListener).text(listener.name).text(listener.host).number(listener.port);
+  if (node.is_demoted())
+    hash.number(std::to_underlying(node.verdict)).number(node.demoted_by_operator);
   return hash.finish();
 }
 

@@ -24,6 +24,7 @@
 #include "server/core/metadata/scope.h"
 #include "server/core/metadata/shared_index.h"
 #include "server/core/metadata/uuid.h"
+#include "server/core/metadata/verdict.h"
 #include "server/core/replication/replication_record.h"
 
 namespace andyx::protocol {  // of common_generated.h, which is too heavy for everybody
@@ -106,6 +107,11 @@ struct NodeRecord {
   bool replaceable = false;  // an operator has accepted the loss of its disk
   // Empty until this incarnation has announced them, shortly after it has registered.
   std::vector<KafkaListener> kafka_listeners{};
+  NodeVerdict verdict = NodeVerdict::kHealthy;  // that is in effect for this incarnation
+  bool demoted_by_operator = false;
+
+  // A demoted node leads a partition only if no other replica can.
+  bool is_demoted() const { return verdict != NodeVerdict::kHealthy || demoted_by_operator; }
 };
 
 // A data directory that can never register again. See removed_nodes.h.

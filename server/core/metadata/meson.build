@@ -39,6 +39,7 @@ metadata_core_sources = files(
   'node_list.cc',
   'node_loads.cc',
   'output_sources.cc',
+  'demotion.cc',
   'partition_list.cc',
   'partition_replication.cc',
   'placement.cc',

@@ -4,7 +4,14 @@ namespace andyx::server {
 namespace {
 
 ReplicaMember member_for(const NodeRecord& node) {
-  return {.node = node.id, .incarnation = node.incarnation, .alive = node.alive};
+  return {.node = node.id,
+          .incarnation = node.incarnation,
+          .alive = node.alive,
+          .delays_commits = delays_commits(node.verdict),
+          .is_unreachable = node.verdict == NodeVerdict::kUnreachable,
+          .zone = node.zone.empty()
+                      ? 0
+                      : static_cast<std::uint32_t>(std::hash<std::string>{}(node.zone))};
 }
 
 void load_record(const PartitionRecord& partition, ReplicationRecord& record, auto find_member) {

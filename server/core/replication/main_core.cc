@@ -353,8 +353,24 @@ bool MainCore::must_leave(NodeId node, std::uint64_t now_ms) const {
   const Peer* peer = find_peer(node);
   const ReplicaMember* member = record_.find(node);
   if (peer == nullptr || member == nullptr || member->observer || !member->alive) return true;
-  if (!peer->matched) return now_ms - peer->caught_up_ms > options_.max_lag_ms;
-  return lag_ms(*peer, now_ms) > options_.max_lag_ms;
+  // The writes have already waited for the verdict on an unreachable node.
+  const std::uint64_t limit_ms = options_.max_lag_ms / (member->is_unreachable ? 3 : 1);
+  return (peer->matched ? lag_ms(*peer, now_ms) : now_ms - peer->caught_up_ms) > limit_ms;
+}
+
+// A slow or unstable node is left out only if the rest of the set still has min-in-sync members,
+// two disks, and two zones if that node would add the second.
+bool MainCore::can_spare(const ReplicaMember& member, const std::vector<NodeId>& set) const {
+  if (!member.delays_commits || member.node == self_) return false;
+  const std::uint32_t own_zone = record_.find(self_)->zone;
+  std::uint32_t others = 0;
+  bool keeps_zones = member.zone == own_zone;
+  for (const NodeId node : set) {
+    if (node == member.node) continue;
+    ++others;
+    keeps_zones = keeps_zones || record_.find(node)->zone != own_zone;
+  }
+  return others >= std::max(record_.min_in_sync, 2U) && keeps_zones;
 }
 
 // Has it kept up, for long enough? Where copies are missing nothing is waited for.
@@ -363,7 +379,8 @@ bool MainCore::may_join(Peer& peer, std::uint64_t now_ms) {
   // Under steady writes, even a follower that keeps up shows a lag of up to four round trips: a
   // record waits one for the next fetch, is confirmed after another, and the lag spans two probes.
   const std::uint64_t transit_ms = std::min(4 * peer.round_trip_ms, options_.max_lag_ms / 3);
-  const bool keeps_up = member != nullptr && member->alive && !member->observer && peer.matched &&
+  const bool keeps_up = member != nullptr && member->alive && !member->observer &&
+                        !keeps_out(*member) && peer.matched &&
                         lag_ms(peer, now_ms) <= options_.join_lag_ms + transit_ms;
   if (!keeps_up) {
     peer.joinable_since_ms.reset();
@@ -393,6 +410,9 @@ void MainCore::change_set(std::uint64_t now_ms) {
   std::vector<NodeId> members;
   for (const NodeId node : record_.in_sync) {
     if (node == self_ || !must_leave(node, now_ms)) members.push_back(node);
+  }
+  for (const ReplicaMember& member : record_.replicas) {
+    if (can_spare(member, members)) std::erase(members, member.node);
   }
   if (members.size() < record_.in_sync.size()) {
     admitted_ = 0;

@@ -137,6 +137,8 @@ class MainCore {
   // Whether writes wait for what `replica` does not hold yet: it is in the set or about to be, or
   // the set is too small for them.
   bool waits_for(NodeId replica) const;
+  // Returns whether the replica stays out of the in-sync set because of its node's verdict.
+  bool keeps_out(const ReplicaMember& member) const { return can_spare(member, record_.in_sync); }
   // For descriptions: how far a replica is known to be durable; nothing: it has not matched yet.
   std::optional<Offset> durable_of(NodeId replica) const;
   // Returns whether fetch() would reject `entry`, or has already seen a later fetch of its replica.
@@ -202,6 +204,7 @@ class MainCore {
   void committed_moved(std::uint64_t now_ms);
   std::uint64_t lag_ms(const Peer& peer, std::uint64_t now_ms) const;
   bool must_leave(NodeId node, std::uint64_t now_ms) const;
+  bool can_spare(const ReplicaMember& member, const std::vector<NodeId>& set) const;
   bool may_join(Peer& peer, std::uint64_t now_ms);
   bool holds_enough(const Peer& peer) const;
   void admit(std::uint64_t now_ms);

@@ -92,15 +92,15 @@ Status check_proposal(const ReplicationRecord& record, const SetProposal& propos
 
 }  // namespace
 
-Status change_in_sync(ReplicationRecord& record, const SetProposal& proposal) {
+Status change_in_sync(ReplicationRecord& record, const SetProposal& proposal, Leavers leavers) {
   if (auto ok = check_proposal(record, proposal); !ok) return ok;
   // A main waits for the proposed members only until it sees a later version.
   assert(proposal.version == record.version);
   const std::vector<NodeId> before = record.in_sync;
   for (const NodeId node : before) {
-    if (std::ranges::find(proposal.in_sync, node, &SetProposal::Member::node) ==
-        proposal.in_sync.end())
-      leave(record, node);
+    if (std::ranges::count(proposal.in_sync, node, &SetProposal::Member::node) > 0) continue;
+    leave(record, node);
+    if (leavers == Leavers::kTogether && !record.is_eligible(node)) record.eligible.push_back(node);
   }
   for (const SetProposal::Member& member : proposal.in_sync) {
     if (!record.is_in_sync(member.node)) record.in_sync.push_back(member.node);

@@ -8,10 +8,15 @@
 
 namespace andyx::server {
 
+// If a proposal removes several replicas and too few remain, all of them are eligible. Below
+// feature level 5, they leave in turn, and those that left a set of sufficient size are not.
+enum class Leavers : std::uint8_t { kTogether, kInTurn };
+
 // A main's proposal. kNotMain: of another epoch, version or node. kNotInSync: a member is dead, of
 // another incarnation, an observer, not a replica, named twice, or the main itself is missing. The
 // record is unchanged then.
-Status change_in_sync(ReplicationRecord& record, const SetProposal& proposal);
+Status change_in_sync(ReplicationRecord& record, const SetProposal& proposal,
+                      Leavers leavers = Leavers::kTogether);
 
 // The controller has given up the session of `node`: it leaves the set at once. Where it was main,
 // another one is elected, or there is none for now.

@@ -21,6 +21,9 @@ struct ReplicaMember {
   Incarnation incarnation = 0;  // the newest that registered
   bool alive = false;           // its session with the controller stands
   bool observer = false;        // outside the in-sync set for good: async and backup replicas
+  bool delays_commits = false;  // Its node is slow or unstable.
+  bool is_unreachable = false;  // Its node is, so it may not be able to fetch either.
+  std::uint32_t zone = 0;       // a hash of its name, which is never stored
 
   bool operator==(const ReplicaMember&) const = default;
 };

@@ -85,6 +85,24 @@ void change_node(AdminCall& call) {
   call.run(drain_node, then_continue(show_cluster), *node, *draining);
 }
 
+void set_demotion(AdminCall& call, NodeId node, const char* field) {
+  Input body = Input::body(call.request);
+  const auto on = body.flag(field);
+  if (call.failed(body.finish())) return;
+  if (!on)
+    return call.respond(
+        problem({ErrorCode::kBadArgument, "body field '" + std::string(field) + "' is required"}));
+  call.run(demote_node, then_continue(show_cluster), node, *on);
+}
+
+void change_node_demotion(AdminCall& call) {
+  const auto node = parse_number<std::uint32_t>(call.request.place("node"));
+  if (!node || *node == 0) return call.respond(no_number("the node id"));
+  set_demotion(call, *node, "demoted");
+}
+
+void change_automatic_demotion(AdminCall& call) { set_demotion(call, 0, "automatic"); }
+
 void remove_node(AdminCall& call) {
   const auto node = parse_number<std::uint32_t>(call.request.place("node"));
   if (!node || *node == 0) return call.respond(no_number("the node id"));
@@ -170,6 +188,10 @@ void add_operations(std::vector<Route>& routes) {
        {"PUT", node, by_api<change_node>, "Start or stop draining the node", "", "change_node",
         "cluster"},
        {"DELETE", node, by_api<remove_node>, "Remove the node from the cluster permanently"},
+       {"PUT", node + "/demotion", by_api<change_node_demotion>,
+        "Take the mains off the node, or end its demotion", "", "node_demotion", "cluster"},
+       {"PUT", "/api/v3/clusters/demotion", by_api<change_automatic_demotion>,
+        "Turn the automatic demotion of sick nodes on or off", "", "automatic_demotion", "cluster"},
        {"GET", node + "/stop-advice", by_api<advise_stop>,
         "Check whether it is safe to stop the node", "", "", "stop_advice"},
        {"PUT", "/api/v3/clusters/balancing", by_api<change_balancing>,

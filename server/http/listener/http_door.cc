@@ -195,7 +195,7 @@ void HttpConnection::check_who_asks() {
   const bool in_reserve = door_.in_reserve(session_.id());
   if (in_reserve) request_.keep_alive = false;
   if ((lacks_tls || in_reserve) && is_health_check(request_)) return answer();
-  if (in_reserve) return respond(problem(door_.full_error()));
+  if (in_reserve && request_.path != "/metrics") return respond(problem(door_.full_error()));
   if (lacks_tls)
     return respond(problem({.code = ErrorCode::kNotEncrypted,
                             .message = "this node accepts only HTTPS",

@@ -2,6 +2,7 @@
 // balancers.
 #include "server/http/status/health.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "server/broker/loop/replication_control.h"
 #include "server/broker/session/authentication.h"
 #include "server/broker/session/session.h"
+#include "server/cluster/cluster_controller.h"
 #include "server/core/cluster/node_in_sync.h"
 #include "server/http/routes.h"
 #include "server/metadata/raft_metadata_log.h"
@@ -58,6 +60,15 @@ std::string why_image_is_stale(const Node& node, const NodeRecord& self) {
   if (heard_ms == 0 || net::boottime_ns() / 1'000'000 > heard_ms + limits::kControllerSilentMs)
     return "the node has no contact with the controller";
   return {};
+}
+
+std::string why_peers_distrust(const Node& node, const NodeRecord& self) {
+  const NodeVerdict told =
+      node.cluster == nullptr ? NodeVerdict::kHealthy : node.cluster->own_verdict();
+  const NodeVerdict verdict = std::max(self.verdict, told);
+  if (verdict == NodeVerdict::kHealthy) return {};
+  if (verdict == NodeVerdict::kStarting) return "the other nodes have not reached this node yet";
+  return "this node is demoted, because it is " + std::string(verdict_name(verdict));
 }
 
 // With require-tls, the state of the node is not revealed on unencrypted connections.
@@ -114,6 +125,7 @@ void answer_in_sync(const Asker& asker, Request, Respond respond) {
   std::string trouble = what_is_missing(session);
   if (trouble.empty()) trouble = why_replicas_are_offline(node);
   if (trouble.empty()) trouble = why_image_is_stale(node, *self);
+  if (trouble.empty()) trouble = why_peers_distrust(node, *self);
   if (trouble.empty()) trouble = why_replicas_lag(*image, self->id);
   if (!trouble.empty() || node.raft == nullptr)
     return respond(health_response("ready", trouble, show_reason));

@@ -112,6 +112,10 @@ ClusterView observe(const std::vector<net::Address>& nodes,
     view.controller = reply->controller();
     view.voters.clear();
     take(view.voters, reply->voters());
+    view.demoted.clear();
+    for (const auto* node : *reply->nodes()) {
+      if (node->demoted()) view.demoted.push_back(node->node_id());
+    }
   }
   return view;
 }

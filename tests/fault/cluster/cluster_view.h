@@ -25,9 +25,10 @@ struct PartitionView {
 };
 
 struct ClusterView {
-  std::uint64_t version = 0;              // of the metadata; 0: nobody answered
-  NodeId controller = 0;                  // 0: none, or not known
-  std::vector<NodeId> voters;             // of the metadata
+  std::uint64_t version = 0;   // of the metadata; 0: nobody answered
+  NodeId controller = 0;       // 0: none, or not known
+  std::vector<NodeId> voters;  // of the metadata
+  std::vector<NodeId> demoted;
   std::map<NodeId, std::string> hosts;    // as each node has registered it
   std::vector<PartitionView> partitions;  // of the topics that exist
 

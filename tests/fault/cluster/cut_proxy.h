@@ -35,6 +35,8 @@ struct LinkState {
   Flow flow = Flow::kOpen;
   std::uint32_t delay_ms = 0;
   std::uint64_t bytes_per_s = 0;  // of each connection; 0: no limit
+  // It applies to both directions of the connections that `from` has dialled, and to no others.
+  bool is_firewall = false;
 };
 
 class ProxyConnection;

@@ -58,10 +58,13 @@ void ProxyConnection::reset() {
 }
 
 bool ProxyConnection::work(const LinkOf& link_of, const WhoDials& who_dials, std::uint64_t now_ms) {
-  if (dialer_) {
+  const auto follow_links = [&] {
     up_.state = link_of(*dialer_, node_);
     down_.state = link_of(node_, *dialer_);
-  }
+    if (down_.state.is_firewall) down_.state = {};
+    if (up_.state.is_firewall) down_.state = up_.state;
+  };
+  if (dialer_) follow_links();
   const auto is_closed = [this] {
     return up_.state.flow == Flow::kClosed || down_.state.flow == Flow::kClosed;
   };
@@ -70,8 +73,7 @@ bool ProxyConnection::work(const LinkOf& link_of, const WhoDials& who_dials, std
   if (phase_ == Phase::kUnknown) {
     identify(who_dials);
     if (!dialer_) return !up_.ended;  // it may hang up without a word
-    up_.state = link_of(*dialer_, node_);
-    down_.state = link_of(node_, *dialer_);
+    follow_links();
     if (is_closed()) return false;
   }
   // A connect needs both directions.

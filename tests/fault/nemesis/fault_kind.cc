@@ -32,6 +32,9 @@
 //   address.
 // - zone-loss: The nodes of one zone are killed, or cut off from the other nodes, the clients and
 //   the metadata database.
+// - slow-node, firewall, stale-address: A main's syncs take 400 ms, the other nodes cannot connect
+//   to it, or it returns at an address at which they do not reach it. It keeps running, and must
+//   lose its mains.
 // - move, drain: The corresponding andyx-cli cluster command.
 // - kill-store, reset-store, cut-store, cut-store-answers, cut-store-from-controller: The metadata
 //   database is killed, resets its connections, or is cut off.
@@ -80,6 +83,9 @@ const std::vector<KindInfo>& all_kinds() {
       {kNewAddress, "new-address", 2, true, false, false, false},
       {kNewAddresses, "new-addresses", 1, true, false, false, false},
       {kZoneLoss, "zone-loss", 3, true, false, false, false},
+      {kSlowNode, "slow-node", 3, true, true, false, false},
+      {kFirewall, "firewall", 3, true, false, false, false},
+      {kStaleAddress, "stale-address", 3, true, false, false, false},
       {kMove, "move", 2, false, false, false, false},
       {kDrain, "drain", 3, false, false, false, false},
       {kRollingRestart, "rolling-restart", 3, true, false, false, false},

@@ -49,6 +49,10 @@ enum class FaultKind : std::uint8_t {
   kNewAddress,
   kNewAddresses,  // of all nodes
   kZoneLoss,
+  // A node that keeps sending heartbeats.
+  kSlowNode,
+  kFirewall,
+  kStaleAddress,
   // Administration meanwhile.
   kMove,
   kDrain,

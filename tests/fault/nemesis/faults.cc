@@ -26,6 +26,7 @@ std::optional<ActiveFault> Faults::begin(FaultKind kind) {
   if (!fault) fault = begin_network_fault(kind);
   if (!fault) fault = begin_disk_fault(kind);
   if (!fault) fault = begin_membership_fault(kind);
+  if (!fault) fault = begin_sickness(kind);
   if (!fault) fault = begin_store_fault(kind);
   if (!fault) fault = begin_change(kind);
   if (!fault) return std::nullopt;

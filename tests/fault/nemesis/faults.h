@@ -48,6 +48,7 @@ class Faults {
   std::optional<ActiveFault> begin_network_fault(FaultKind kind);
   std::optional<ActiveFault> begin_disk_fault(FaultKind kind);
   std::optional<ActiveFault> begin_membership_fault(FaultKind kind);
+  std::optional<ActiveFault> begin_sickness(FaultKind kind);
   std::optional<ActiveFault> begin_store_fault(FaultKind kind);
   std::optional<ActiveFault> begin_change(FaultKind kind);
 

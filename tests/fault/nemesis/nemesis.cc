@@ -12,6 +12,10 @@ constexpr std::uint64_t kTwoAtOncePercent = 25;
 constexpr std::uint64_t kLongestCalmMs = 500, kLongestBetweenTwoMs = 800;
 constexpr Millis kLookAgain{50};
 constexpr Millis kRebalanceWithin{120'000};
+// A node that keeps failing has to stay healthy for longer each time, before it counts as
+// recovered.
+constexpr Millis kLongestDemotion{300'000};
+constexpr const char* kDemoted = "a node is demoted";
 constexpr std::uint32_t kVoters = 3;
 constexpr std::uint32_t kLookEveryMs = 200;
 
@@ -100,7 +104,8 @@ std::optional<ActiveFault> Nemesis::begin_one(bool beside_another) {
     if (!recover()) return std::nullopt;
   }
   // A Kafka group can still be waiting for the sessions that an earlier fault left behind.
-  if (kind == FaultKind::kHungDisk) {
+  using enum FaultKind;
+  if (kind == kHungDisk || kind == kSlowNode || kind == kFirewall || kind == kStaleAddress) {
     const std::string stranded = trials_.front().stranded_clients(kRebalanceWithin);
     if (!stranded.empty()) {
       trouble_ = stranded + "made no progress after fault " + std::to_string(begun_);
@@ -181,7 +186,8 @@ bool Nemesis::recover() {
   for (ProgramLoad* program : options_.programs) program->healed();
   std::string lacking;
   const auto begun = Clock::now();
-  while (!(lacking = missing()).empty() && Clock::now() < begun + kRecoverWithin) {
+  for (auto from = begun; !(lacking = missing()).empty() && Clock::now() < from + kRecoverWithin;) {
+    if (lacking == kDemoted) from = std::min(Clock::now(), begun + kLongestDemotion);
     std::this_thread::sleep_for(kLookAgain);
   }
   const auto took_ms = std::chrono::duration_cast<Millis>(Clock::now() - begun).count();
@@ -205,6 +211,8 @@ std::string Nemesis::missing() {
       return "node " + std::to_string(cluster_.node_at(place)) + " is not ready";
     }
   }
+  const ClusterView view = cluster_.view({});
+  if (!view.demoted.empty()) return kDemoted;
   for (Trial& trial : trials_) {
     if (std::string lacking = trial.lacking(); !lacking.empty()) return lacking;
   }
@@ -212,7 +220,6 @@ std::string Nemesis::missing() {
     if (std::string lacking = program->lacking(); !lacking.empty()) return lacking;
   }
   // Two voters can lose none, and the next fault may be a disk that is gone for good.
-  const ClusterView view = cluster_.view({});
   const std::uint32_t voters = cluster_.store() != nullptr ? 0 : std::min(cluster_.size(), kVoters);
   if (view.voters.size() < (voters == 2 ? 1 : voters)) return view.text();
   for (Cluster::Place place = 1; place <= cluster_.size(); ++place) {

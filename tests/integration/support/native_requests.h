@@ -211,6 +211,7 @@ inline std::map<Body, client::Fill> make_examples() {
   add(Body::SafeToStop, request(protocol::CreateSafeToStop, std::uint32_t{1}));
   add(Body::NodeRemove, request(protocol::CreateNodeRemove, std::uint32_t{9}));
   add(Body::NodeDrain, request(protocol::CreateNodeDrain, std::uint32_t{9}, true));
+  add(Body::NodeDemote, request(protocol::CreateNodeDemote, std::uint32_t{9}, true));
   add(Body::UpgradeFinish, request(protocol::CreateUpgradeFinish));
   add(Body::NodeReplace, request(protocol::CreateNodeReplace, std::uint32_t{9}, false));
   add(Body::BalancePause, request(protocol::CreateBalancePause, false));

@@ -15,6 +15,7 @@ cluster_sim_parts = {
     'nodes/faults.cc', 'nodes/image_checker.cc',
     'nodes/log_checker.cc', 'nodes/machine.cc', 'nodes/operator.cc', 'nodes/scenario.cc',
     'nodes/total_corruption.cc', 'nodes/node_calls.cc', 'nodes/stalled_work.cc',
+    'nodes/sick_node.cc',
     'nodes/scale.cc', 'nodes/disaster.cc', 'nodes/damaged_object.cc',
     'nodes/accepted_loss.cc', 'nodes/failed_disks.cc', 'nodes/recreated_topic.cc', 'nodes/removed_node.cc',
     'nodes/outdated_disk.cc',

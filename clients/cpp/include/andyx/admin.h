@@ -362,6 +362,9 @@ class Admin {
   Result<ClusterStatus> cluster_status();
   Status node_remove(NodeId node);          // refused while it has the last copy of something
   Status node_drain(NodeId node, bool on);  // its copies move away; off: it takes some again
+  // Takes the mains off a node without moving its replicas, until it is called with `on` false.
+  Status node_demote(NodeId node, bool on);
+  Status set_automatic_demotion(bool on);
   // Checks that an empty data directory may take over the id of an offline node. Fails with
   // kDataLoss, whose message lists the partitions, if that could lose messages. With
   // `accept_data_loss`, it permits the replacement even then.

@@ -20,7 +20,8 @@ struct ClusterNode {
   std::string host;
   std::uint16_t port = 0, peer_port = 0;  // for clients and nodes; for Raft peers, 0: none
   std::uint8_t roles = 0;
-  std::string status;  // "online", "offline", "draining", "disconnecting", "not-ready", "unknown"
+  // "online", "offline", "draining", "demoted", "disconnecting", "not-ready" or "unknown"
+  std::string status;
   bool alive = false;
   bool draining = false;
   bool controller = false;
@@ -37,6 +38,13 @@ struct ClusterNode {
   std::string zone{};              // empty: none
   std::string server_version{};    // empty: unknown, or older than 0.3.0
   std::optional<std::uint32_t> feature_level{};  // the highest that it supports, if that is known
+  // "healthy", "starting", "unreachable", "unstable" or "slow". It is empty before 0.7.0.
+  std::string verdict{};
+  std::string evidence{};  // for the verdict, to be read after the node's name
+  bool demoted = false;    // The verdict or an operator keeps it from leading partitions.
+  bool demoted_by_operator = false;
+  std::vector<NodeId> unreachable_from{};
+  std::string connect_error{};  // why other nodes cannot open a new connection to it
 };
 
 // A node that carries clearly more or less than the others, in percent of the average.
@@ -81,6 +89,7 @@ struct ClusterStatus {
   std::uint32_t replicas_to_move = 0, seconds_to_move = 0;
   std::uint64_t bytes_to_move = 0;
   bool upgrade_held = false;  // The feature level does not rise before Admin::finish_upgrade().
+  bool automatic_demotion = false;
 };
 
 // The state of erasure on one node. Passes and bytes are counted from the start of the node.

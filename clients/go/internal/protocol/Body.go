@@ -169,6 +169,7 @@ const (
 	BodyProblemMute            Body = 159
 	BodyProblemReply           Body = 160
 	BodyUpgradeFinish          Body = 161
+	BodyNodeDemote             Body = 162
 )
 
 var EnumNamesBody = map[Body]string{
@@ -334,6 +335,7 @@ var EnumNamesBody = map[Body]string{
 	BodyProblemMute:            "ProblemMute",
 	BodyProblemReply:           "ProblemReply",
 	BodyUpgradeFinish:          "UpgradeFinish",
+	BodyNodeDemote:             "NodeDemote",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -499,6 +501,7 @@ var EnumValuesBody = map[string]Body{
 	"ProblemMute":            BodyProblemMute,
 	"ProblemReply":           BodyProblemReply,
 	"UpgradeFinish":          BodyUpgradeFinish,
+	"NodeDemote":             BodyNodeDemote,
 }
 
 func (v Body) String() string {

@@ -325,8 +325,82 @@ func (rcv *ClusterNode) MutateFeatureLevel(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(54, n)
 }
 
+func (rcv *ClusterNode) Verdict() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(56))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *ClusterNode) Evidence() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(58))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *ClusterNode) Demoted() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(60))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *ClusterNode) MutateDemoted(n bool) bool {
+	return rcv._tab.MutateBoolSlot(60, n)
+}
+
+func (rcv *ClusterNode) DemotedByOperator() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(62))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *ClusterNode) MutateDemotedByOperator(n bool) bool {
+	return rcv._tab.MutateBoolSlot(62, n)
+}
+
+func (rcv *ClusterNode) UnreachableFrom(j int) uint32 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(64))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.GetUint32(a + flatbuffers.UOffsetT(j*4))
+	}
+	return 0
+}
+
+func (rcv *ClusterNode) UnreachableFromLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(64))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *ClusterNode) MutateUnreachableFrom(j int, n uint32) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(64))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.MutateUint32(a+flatbuffers.UOffsetT(j*4), n)
+	}
+	return false
+}
+
+func (rcv *ClusterNode) ConnectError() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(66))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func ClusterNodeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(26)
+	builder.StartObject(32)
 }
 func ClusterNodeAddNodeId(builder *flatbuffers.Builder, nodeId uint32) {
 	builder.PrependUint32Slot(0, nodeId, 0)
@@ -405,6 +479,27 @@ func ClusterNodeAddServerVersion(builder *flatbuffers.Builder, serverVersion fla
 }
 func ClusterNodeAddFeatureLevel(builder *flatbuffers.Builder, featureLevel uint32) {
 	builder.PrependUint32Slot(25, featureLevel, 0)
+}
+func ClusterNodeAddVerdict(builder *flatbuffers.Builder, verdict flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(26, flatbuffers.UOffsetT(verdict), 0)
+}
+func ClusterNodeAddEvidence(builder *flatbuffers.Builder, evidence flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(27, flatbuffers.UOffsetT(evidence), 0)
+}
+func ClusterNodeAddDemoted(builder *flatbuffers.Builder, demoted bool) {
+	builder.PrependBoolSlot(28, demoted, false)
+}
+func ClusterNodeAddDemotedByOperator(builder *flatbuffers.Builder, demotedByOperator bool) {
+	builder.PrependBoolSlot(29, demotedByOperator, false)
+}
+func ClusterNodeAddUnreachableFrom(builder *flatbuffers.Builder, unreachableFrom flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(30, flatbuffers.UOffsetT(unreachableFrom), 0)
+}
+func ClusterNodeStartUnreachableFromVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
+}
+func ClusterNodeAddConnectError(builder *flatbuffers.Builder, connectError flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(31, flatbuffers.UOffsetT(connectError), 0)
 }
 func ClusterNodeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -400,8 +400,20 @@ func (rcv *ClusterStatusReply) MutateUpgradeHeld(n bool) bool {
 	return rcv._tab.MutateBoolSlot(60, n)
 }
 
+func (rcv *ClusterStatusReply) AutomaticDemotion() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(62))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *ClusterStatusReply) MutateAutomaticDemotion(n bool) bool {
+	return rcv._tab.MutateBoolSlot(62, n)
+}
+
 func ClusterStatusReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(29)
+	builder.StartObject(30)
 }
 func ClusterStatusReplyAddClusterId(builder *flatbuffers.Builder, clusterId flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(clusterId), 0)
@@ -501,6 +513,9 @@ func ClusterStatusReplyAddSecondsToMove(builder *flatbuffers.Builder, secondsToM
 }
 func ClusterStatusReplyAddUpgradeHeld(builder *flatbuffers.Builder, upgradeHeld bool) {
 	builder.PrependBoolSlot(28, upgradeHeld, false)
+}
+func ClusterStatusReplyAddAutomaticDemotion(builder *flatbuffers.Builder, automaticDemotion bool) {
+	builder.PrependBoolSlot(29, automaticDemotion, false)
 }
 func ClusterStatusReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

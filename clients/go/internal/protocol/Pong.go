@@ -77,8 +77,42 @@ func (rcv *Pong) MutateClusterTimeUs(n int64) bool {
 	return rcv._tab.MutateInt64Slot(10, n)
 }
 
+func (rcv *Pong) Padding(j int) byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.GetByte(a + flatbuffers.UOffsetT(j*1))
+	}
+	return 0
+}
+
+func (rcv *Pong) PaddingLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *Pong) PaddingBytes() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *Pong) MutatePadding(j int, n byte) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.MutateByte(a+flatbuffers.UOffsetT(j*1), n)
+	}
+	return false
+}
+
 func PongStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func PongAddTimeUs(builder *flatbuffers.Builder, timeUs int64) {
 	builder.PrependInt64Slot(0, timeUs, 0)
@@ -91,6 +125,12 @@ func PongAddSlowedBy(builder *flatbuffers.Builder, slowedBy flatbuffers.UOffsetT
 }
 func PongAddClusterTimeUs(builder *flatbuffers.Builder, clusterTimeUs int64) {
 	builder.PrependInt64Slot(3, clusterTimeUs, 0)
+}
+func PongAddPadding(builder *flatbuffers.Builder, padding flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(4, flatbuffers.UOffsetT(padding), 0)
+}
+func PongStartPaddingVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(1, numElems, 1)
 }
 func PongEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

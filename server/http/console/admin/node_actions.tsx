@@ -26,6 +26,21 @@ function toggleDraining({ node_id: id, draining }: ClusterNode) {
   });
 }
 
+function toggleDemotion({ node_id: id, demoted_by_operator: demoted }: ClusterNode) {
+  const action = demoted ? "Stop demoting" : "Demote";
+  openDialog({
+    title: `${action} node ${id}?`,
+    text: demoted
+      ? "The node then gets mains (leaders) again, unless it is sick."
+      : "The node's mains (leaders) will move to other nodes. Its replicas stay where they are.",
+    action,
+    async run() {
+      await request("PUT", `/clusters/nodes/${id}/demotion`, { body: { demoted: !demoted } });
+      return demoted ? `Node ${id} may lead partitions again.` : `The mains of node ${id} are moving to other nodes.`;
+    },
+  });
+}
+
 async function showStopAdvice({ node_id: id }: ClusterNode) {
   const text = await get<{ safe: boolean; why: string }>(`/clusters/nodes/${id}/stop-advice`).then(
     ({ safe, why }) => (safe ? "Yes. The cluster keeps working without this node." : `No: ${sentence(why)}`),
@@ -51,15 +66,19 @@ function removeNode({ node_id: id }: ClusterNode) {
 
 export function NodeState({ node }: { node: ClusterNode }) {
   const status = node.alive ? node.status : "offline";
-  const up = ["online", "draining", "disconnecting"].includes(status);
+  const up = ["online", "draining", "demoted", "disconnecting"].includes(status);
   const details = [
+    node.evidence && node.verdict,
+    node.unreachable_from.length > 0 && `not reached by ${node.unreachable_from.map((id) => `node ${id}`).join(" and ")}`,
+    node.connect_error && "accepts no new connection",
     node.draining && status !== "draining" && "draining",
     node.controller && "controller",
     node.note && "needs attention",
   ];
+  const degraded = [node.note, node.evidence, node.connect_error, node.unreachable_from.length].some(Boolean);
   return (
     <>
-      <span className={!up ? "state down" : node.note ? "state degraded" : "state"}>{status}</span>
+      <span className={!up ? "state down" : degraded ? "state degraded" : "state"}>{status}</span>
       <small className="detail">{details.filter(Boolean).join(", ")}</small>
     </>
   );
@@ -69,6 +88,9 @@ export function NodeActions({ node }: { node: ClusterNode }) {
   return (
     <span className="actions">
       {node.alive && <Button onClick={() => void showStopAdvice(node)}>Safe to stop?</Button>}
+      <Button needs="operate" onClick={() => toggleDemotion(node)}>
+        {node.demoted_by_operator ? "Stop demoting" : "Demote"}
+      </Button>
       <Button needs="operate" onClick={() => toggleDraining(node)}>
         {node.draining ? "Stop draining" : "Drain"}
       </Button>

@@ -259,6 +259,9 @@ void change_feature(Ledger& ledger, client::Client& client, Rng& rng) {
 
 void remove_obstacles(Ledger& ledger, client::Admin& admin) {
   ledger.has_worker = true;
+  // A protected topic would otherwise inherit the default that Twins may have set.
+  if (ledger.uses("protection"))
+    native::must("delete the default", admin.scopes().delete_retention("*"));
   native::must("delete retention", admin.scopes().delete_retention(kSource));
   for (const char* topic : {kSource, kTarget}) {
     native::must("set settings", admin.scopes().set_settings(

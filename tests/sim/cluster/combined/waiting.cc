@@ -78,11 +78,13 @@ class Survey {
     work.push_back({"expiry", text_of(at), 45 * kSecond, {"dead_letters_stalled"}});
   }
 
-  // All limits of the workload are shorter than 10 seconds.
+  // The workload's own limits are shorter than 10 seconds. A protected topic can also keep a
+  // default of the cluster, which is years long.
   void add_retention(const client::PartitionInfo& partition) {
     const server::RetentionPolicy policy =
         topic_->own.retention.value_or(server::RetentionPolicy{});
-    if (std::max(policy.soft_ms, policy.hard_ms) < 0 ||
+    const auto is_short = [](std::int64_t ms) { return ms >= 0 && ms < 10'000; };
+    if ((!is_short(policy.soft_ms) && !is_short(policy.hard_ms)) ||
         partition.start_offset == partition.committed_offset)
       return;
     work.push_back({"retention",

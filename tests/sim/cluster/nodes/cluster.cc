@@ -183,6 +183,8 @@ std::string Cluster::why_unhealthy() {
     const auto record = newest->find_node(member->id());
     if (node == nullptr || !record || !record->alive || record->incarnation != node->incarnation)
       return fmt::format("node {} is offline", member->id());
+    if (record->verdict != server::NodeVerdict::kHealthy)
+      return fmt::format("node {} is {}", member->id(), server::verdict_name(record->verdict));
     if (node->controller->image()->position < newest->position || record->kafka_listeners.empty())
       return fmt::format("the metadata of node {} is not current", member->id());
     if (node->shard->status().error != ErrorCode::kOk || member->disk().has_corrupt_batch())
@@ -225,7 +227,10 @@ void Cluster::await(std::string_view rule, const std::function<std::string()>& o
   };
   Time limit = 60 * kSecond;
   for (std::string why = obstacle(); !why.empty(); why = obstacle()) {
-    if (std::ranges::any_of(members_, awaits_dead_node)) limit = 120 * kSecond;
+    if (std::ranges::any_of(members_, awaits_dead_node)) limit = std::max(limit, 120 * kSecond);
+    for (const server::NodeRecord& node : image_->nodes) {
+      if (node.verdict > server::NodeVerdict::kStarting) limit = 360 * kSecond;
+    }
     if (now() > std::max(began, disturbed_) + limit) violation(rule, "{}", why);
     sleep(200 * kMs);
   }

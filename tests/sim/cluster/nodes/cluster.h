@@ -52,7 +52,7 @@ class Cluster {
 
   // Blocks until `obstacle` returns an empty string. The run fails under `rule` if that takes more
   // than a minute, counted from the latest disturb(). A main that waits for the replica of a node
-  // that is down adds another minute.
+  // that is down adds another minute, and a demoted node the five that its recovery can take.
   void await(std::string_view rule, const std::function<std::string()>& obstacle) const;
   void disturb() { disturbed_ = now(); }
 

@@ -30,6 +30,13 @@ bool restore_rival_snapshot(const Fault& fault);
 bool restart_removed_broker(const Fault& fault);  // it has only the broker role
 bool restart_removed_node(const Fault& fault);
 
+// sick_node.cc
+
+// Makes one node unreachable, slow or unstable in some way, while it keeps running.
+bool make_node_sick(const Fault& fault);
+// Slows all nodes down alike, which must demote none.
+bool slow_down_all_nodes(const Fault& fault);
+
 // stalled_work.cc: work that stalls is listed as a problem, until its remedy is followed.
 
 bool stall_consumer(const Fault& fault);

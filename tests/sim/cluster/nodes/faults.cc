@@ -655,6 +655,9 @@ std::span<const FaultKind> fault_kinds() {
       {"abandoned-connections", abandon_connections, kAlone, 0, kMany, 3},
       {"late-fetch", delay_fetch, kProcedure, 200, kMany, 3},
 
+      {"sick-node", make_node_sick, kAlone, 120, 1, 3},
+      {"slow-cluster", slow_down_all_nodes, kAlone, 30, 1, 3},
+
       {"slow-disk", slow_down_disk, kAny, 500},
       {"hung-disk", break_disk<&Disk::hang, 14>, kAny, 300, 3},
       {"failing-disk", break_disk<&Disk::fail_syncs, 4>, kAny, 300, 3},

@@ -22,4 +22,10 @@ struct Link {
 Link& link_between(const std::string& from, const std::string& to);
 Rng& network_rng();
 
+namespace network {
+struct Filter;
+}  // namespace network
+// Returns the filter that stops a segment of the socket's connection, or null.
+const network::Filter* find_filter(const Socket& sender, bool opens_connection, std::size_t bytes);
+
 }  // namespace andyx::simulation

@@ -19,6 +19,7 @@ std::map<Route, Link> links;
 std::multiset<Route> blocked_routes;
 std::map<Route, Time> delayed_routes;
 std::set<std::string> hosts_without_power;
+std::vector<network::Filter> active_filters;
 
 void update_link(const Route& route, Link& link) {
   const auto& [from, to] = route;
@@ -51,6 +52,30 @@ Link& link_between(const std::string& from, const std::string& to) {
 Rng& network_rng() {
   static Rng rng = random_stream("network");
   return rng;
+}
+
+const network::Filter* find_filter(const Socket& sender, bool opens_connection, std::size_t bytes) {
+  // The end that has connected has the even descriptor.
+  const Socket& client = Socket::of(sender.descriptor() & ~1);
+  const net::Address &from = client.address(), &to = client.peer().address();
+  for (const network::Filter& filter : active_filters) {
+    const auto is_peer = [&](const std::string& host) {
+      return host != filter.host &&
+             (filter.peers.empty() || std::ranges::count(filter.peers, host) > 0);
+    };
+    const bool is_covered = (filter.incoming && to.host == filter.host && is_peer(from.host)) ||
+                            (filter.outgoing && from.host == filter.host && is_peer(to.host));
+    if (is_covered && (filter.port == 0 || filter.port == to.port) &&
+        (opens_connection || !filter.spares_established) &&
+        (filter.max_bytes == 0 || bytes > filter.max_bytes))
+      return &filter;
+  }
+  return nullptr;
+}
+
+void network::set_filters(std::vector<Filter> filters) {
+  active_filters = std::move(filters);
+  update_links();
 }
 
 void network::block(const std::string& from, const std::string& to) {

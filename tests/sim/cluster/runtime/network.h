@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "tests/sim/cluster/runtime/scheduler.h"
 
@@ -15,6 +16,18 @@ inline constexpr const char* kEveryHost = "*";
 // Blocks can overlap. Each needs its own unblock(), with the same arguments.
 void block(const std::string& from, const std::string& to);
 void unblock(const std::string& from, const std::string& to);
+// A rule of a host's firewall, or a defect of its network that affects only some traffic.
+struct Filter {
+  std::string host;
+  std::vector<std::string> peers{};       // empty: every other host
+  std::uint16_t port = 0;                 // that is connected to; 0: every port
+  bool incoming = true, outgoing = true;  // which side has opened the connection
+  bool spares_established = false;
+  std::size_t max_bytes = 0;  // If set, smaller segments pass.
+  bool rejects = false;       // The sender gets a reset instead of silence.
+};
+// Replaces the filters.
+void set_filters(std::vector<Filter> filters);
 // Sets an additional delay, which varies by up to a tenth below it. Zero removes it.
 void set_delay(const std::string& from, const std::string& to, Time delay);
 // Resets each connection between `host` and another host with the given probability.

@@ -50,6 +50,7 @@ struct Scheduler {
   Fiber* current = nullptr;
   std::uint32_t delayed_one_in = 0;
   Time longest_delay = 0;
+  const Process* delayed_process = nullptr;  // null: all
 };
 Scheduler scheduler;
 
@@ -127,7 +128,8 @@ bool eventually(Time timeout, const std::function<bool()>& condition) {
   return true;
 }
 
-void set_scheduling_delays(std::uint32_t one_in, Time longest) {
+void set_scheduling_delays(std::uint32_t one_in, Time longest, const Process* only) {
+  scheduler.delayed_process = only;
   scheduler.delayed_one_in = one_in;
   scheduler.longest_delay = longest;
 }
@@ -171,7 +173,9 @@ void wake(Fiber* fiber) {
     return;
   ++fiber->resumptions;  // cancels its deadline, which would cut a delay short
   const bool is_delayed =
-      scheduler.delayed_one_in != 0 && scheduler.rng.one_in(scheduler.delayed_one_in);
+      scheduler.delayed_one_in != 0 &&
+      (scheduler.delayed_process == nullptr || scheduler.delayed_process == fiber->process) &&
+      scheduler.rng.one_in(scheduler.delayed_one_in);
   resume_after(scheduler.rng.between(1, is_delayed ? scheduler.longest_delay : kLongestWakeUp),
                fiber);
 }

@@ -36,8 +36,9 @@ void sleep(Time duration);
 // Tests `condition` every 20 ms. Returns false if it is still false after `timeout`.
 [[nodiscard]] bool eventually(Time timeout, const std::function<bool()>& condition);
 
-// From now on, one wake-up of a fiber in `one_in` takes up to `longest`, as on a busy machine.
-void set_scheduling_delays(std::uint32_t one_in, Time longest);
+// From now on, one wake-up of a fiber in `one_in` takes up to `longest`, as on a busy machine. With
+// `only`, the other processes are not affected.
+void set_scheduling_delays(std::uint32_t one_in, Time longest, const Process* only = nullptr);
 
 // The rest is for implementing an environment.
 Fiber* start_fiber(Process& process, net::Task run);

@@ -6,6 +6,7 @@
 
 #include "tests/sim/cluster/runtime/history.h"
 #include "tests/sim/cluster/runtime/link.h"
+#include "tests/sim/cluster/runtime/network.h"
 #include "tests/sim/cluster/runtime/process.h"
 
 namespace andyx::simulation {
@@ -116,8 +117,21 @@ void Socket::deliver_after(Time delay) {
 
 void Socket::deliver() {
   if (link_->is_blocked) return link_->stalled.push_back(this);
-  for (; !in_flight_.empty() && in_flight_.front().arrival <= now(); in_flight_.pop_front())
-    peer().receive(in_flight_.front());
+  for (; !in_flight_.empty() && in_flight_.front().arrival <= now(); in_flight_.pop_front()) {
+    const Segment& segment = in_flight_.front();
+    const auto* const filter =
+        find_filter(*this, segment.kind == Kind::kConnect, segment.bytes.size());
+    if (filter == nullptr) {
+      peer().receive(segment);
+    } else if (!filter->rejects) {
+      return link_->stalled.push_back(this);
+    } else {
+      in_flight_.clear();
+      is_reset_ = true;
+      notify();
+      break;
+    }
+  }
   is_delivering_ = !in_flight_.empty();
   if (is_delivering_) deliver_after(in_flight_.front().arrival - now());
 }

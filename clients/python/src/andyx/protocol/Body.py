@@ -165,3 +165,4 @@ class Body(object):
     ProblemMute = 159
     ProblemReply = 160
     UpgradeFinish = 161
+    NodeDemote = 162

@@ -206,7 +206,69 @@ class ClusterNode(object):
             return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
         return 0
 
-def ClusterNodeStart(builder): builder.StartObject(26)
+    # ClusterNode
+    def Verdict(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(56))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+    # ClusterNode
+    def Evidence(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(58))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+    # ClusterNode
+    def Demoted(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(60))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # ClusterNode
+    def DemotedByOperator(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(62))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # ClusterNode
+    def UnreachableFrom(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(64))
+        if o != 0:
+            a = self._tab.Vector(o)
+            return self._tab.Get(flatbuffers.number_types.Uint32Flags, a + flatbuffers.number_types.UOffsetTFlags.py_type(j * 4))
+        return 0
+
+    # ClusterNode
+    def UnreachableFromAsNumpy(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(64))
+        if o != 0:
+            return self._tab.GetVectorAsNumpy(flatbuffers.number_types.Uint32Flags, o)
+        return 0
+
+    # ClusterNode
+    def UnreachableFromLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(64))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # ClusterNode
+    def UnreachableFromIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(64))
+        return o == 0
+
+    # ClusterNode
+    def ConnectError(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(66))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+def ClusterNodeStart(builder): builder.StartObject(32)
 def Start(builder):
     return ClusterNodeStart(builder)
 def ClusterNodeAddNodeId(builder, nodeId): builder.PrependUint32Slot(0, nodeId, 0)
@@ -287,6 +349,27 @@ def AddServerVersion(builder, serverVersion):
 def ClusterNodeAddFeatureLevel(builder, featureLevel): builder.PrependUint32Slot(25, featureLevel, 0)
 def AddFeatureLevel(builder, featureLevel):
     return ClusterNodeAddFeatureLevel(builder, featureLevel)
+def ClusterNodeAddVerdict(builder, verdict): builder.PrependUOffsetTRelativeSlot(26, flatbuffers.number_types.UOffsetTFlags.py_type(verdict), 0)
+def AddVerdict(builder, verdict):
+    return ClusterNodeAddVerdict(builder, verdict)
+def ClusterNodeAddEvidence(builder, evidence): builder.PrependUOffsetTRelativeSlot(27, flatbuffers.number_types.UOffsetTFlags.py_type(evidence), 0)
+def AddEvidence(builder, evidence):
+    return ClusterNodeAddEvidence(builder, evidence)
+def ClusterNodeAddDemoted(builder, demoted): builder.PrependBoolSlot(28, demoted, 0)
+def AddDemoted(builder, demoted):
+    return ClusterNodeAddDemoted(builder, demoted)
+def ClusterNodeAddDemotedByOperator(builder, demotedByOperator): builder.PrependBoolSlot(29, demotedByOperator, 0)
+def AddDemotedByOperator(builder, demotedByOperator):
+    return ClusterNodeAddDemotedByOperator(builder, demotedByOperator)
+def ClusterNodeAddUnreachableFrom(builder, unreachableFrom): builder.PrependUOffsetTRelativeSlot(30, flatbuffers.number_types.UOffsetTFlags.py_type(unreachableFrom), 0)
+def AddUnreachableFrom(builder, unreachableFrom):
+    return ClusterNodeAddUnreachableFrom(builder, unreachableFrom)
+def ClusterNodeStartUnreachableFromVector(builder, numElems): return builder.StartVector(4, numElems, 4)
+def StartUnreachableFromVector(builder, numElems):
+    return ClusterNodeStartUnreachableFromVector(builder, numElems)
+def ClusterNodeAddConnectError(builder, connectError): builder.PrependUOffsetTRelativeSlot(31, flatbuffers.number_types.UOffsetTFlags.py_type(connectError), 0)
+def AddConnectError(builder, connectError):
+    return ClusterNodeAddConnectError(builder, connectError)
 def ClusterNodeEnd(builder): return builder.EndObject()
 def End(builder):
     return ClusterNodeEnd(builder)

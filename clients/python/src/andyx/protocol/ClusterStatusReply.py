@@ -296,7 +296,14 @@ class ClusterStatusReply(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-def ClusterStatusReplyStart(builder): builder.StartObject(29)
+    # ClusterStatusReply
+    def AutomaticDemotion(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(62))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def ClusterStatusReplyStart(builder): builder.StartObject(30)
 def Start(builder):
     return ClusterStatusReplyStart(builder)
 def ClusterStatusReplyAddClusterId(builder, clusterId): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(clusterId), 0)
@@ -398,6 +405,9 @@ def AddSecondsToMove(builder, secondsToMove):
 def ClusterStatusReplyAddUpgradeHeld(builder, upgradeHeld): builder.PrependBoolSlot(28, upgradeHeld, 0)
 def AddUpgradeHeld(builder, upgradeHeld):
     return ClusterStatusReplyAddUpgradeHeld(builder, upgradeHeld)
+def ClusterStatusReplyAddAutomaticDemotion(builder, automaticDemotion): builder.PrependBoolSlot(29, automaticDemotion, 0)
+def AddAutomaticDemotion(builder, automaticDemotion):
+    return ClusterStatusReplyAddAutomaticDemotion(builder, automaticDemotion)
 def ClusterStatusReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return ClusterStatusReplyEnd(builder)

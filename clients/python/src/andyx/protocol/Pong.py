@@ -52,7 +52,34 @@ class Pong(object):
             return self._tab.Get(flatbuffers.number_types.Int64Flags, o + self._tab.Pos)
         return 0
 
-def PongStart(builder): builder.StartObject(4)
+    # Pong
+    def Padding(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
+        if o != 0:
+            a = self._tab.Vector(o)
+            return self._tab.Get(flatbuffers.number_types.Uint8Flags, a + flatbuffers.number_types.UOffsetTFlags.py_type(j * 1))
+        return 0
+
+    # Pong
+    def PaddingAsNumpy(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
+        if o != 0:
+            return self._tab.GetVectorAsNumpy(flatbuffers.number_types.Uint8Flags, o)
+        return 0
+
+    # Pong
+    def PaddingLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # Pong
+    def PaddingIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
+        return o == 0
+
+def PongStart(builder): builder.StartObject(5)
 def Start(builder):
     return PongStart(builder)
 def PongAddTimeUs(builder, timeUs): builder.PrependInt64Slot(0, timeUs, 0)
@@ -67,6 +94,12 @@ def AddSlowedBy(builder, slowedBy):
 def PongAddClusterTimeUs(builder, clusterTimeUs): builder.PrependInt64Slot(3, clusterTimeUs, 0)
 def AddClusterTimeUs(builder, clusterTimeUs):
     return PongAddClusterTimeUs(builder, clusterTimeUs)
+def PongAddPadding(builder, padding): builder.PrependUOffsetTRelativeSlot(4, flatbuffers.number_types.UOffsetTFlags.py_type(padding), 0)
+def AddPadding(builder, padding):
+    return PongAddPadding(builder, padding)
+def PongStartPaddingVector(builder, numElems): return builder.StartVector(1, numElems, 1)
+def StartPaddingVector(builder, numElems):
+    return PongStartPaddingVector(builder, numElems)
 def PongEnd(builder): return builder.EndObject()
 def End(builder):
     return PongEnd(builder)

@@ -1,0 +1,69 @@
+// What a node measures about itself and its peers, for the controller's verdicts. The nodes that
+// are online form a ring by their ids, and each observes the next four. Values; any thread.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "server/core/metadata/image.h"
+
+namespace andyx::server {
+
+inline constexpr std::size_t kMaxObservers = 4;
+inline constexpr std::size_t kMaxReportedPartitions = 1'024;  // in each list of a heartbeat
+inline constexpr std::size_t kMaxConnectErrorBytes = 400;
+
+struct PeerObservation {
+  NodeId node = 0;
+  std::uint64_t incarnation = 0;
+  bool has_responded = false;   // This incarnation has responded to a ping.
+  std::uint32_t silent_ms = 0;  // since the oldest ping after its last response
+  std::uint32_t delay_ms = 0;   // the longest recent ping time, above the link's minimum
+  std::string connect_error{};  // empty unless several new connections in a row have failed
+};
+
+struct Observations {
+  std::uint32_t commit_ms = 0;  // the duration of the latest or running commit of its slowest disk
+  bool has_recent_commit = false;
+  std::vector<PeerObservation> peers{};
+
+  const PeerObservation* find(const NodeRecord& peer) const {
+    const auto found = std::ranges::find(peers, peer.id, &PeerObservation::node);
+    return found != peers.end() && found->incarnation == peer.incarnation ? &*found : nullptr;
+  }
+};
+
+class ObserverRing {
+ public:
+  explicit ObserverRing(const Image& image) {
+    for (const NodeRecord& node : image.nodes) {
+      if (node.alive) online_.push_back(node.id);
+    }
+  }
+
+  // Both are empty for a node that is offline.
+  std::vector<NodeId> observed_by(NodeId node) const { return neighbors(node, 1); }
+  std::vector<NodeId> observers_of(NodeId node) const {
+    return neighbors(node, online_.size() - 1);
+  }
+
+ private:
+  std::vector<NodeId> neighbors(NodeId node, std::size_t step) const {
+    const auto found = std::ranges::lower_bound(online_, node);
+    if (found == online_.end() || *found != node) return {};
+    std::vector<NodeId> nodes(std::min(kMaxObservers, online_.size() - 1));
+    auto at = static_cast<std::size_t>(found - online_.begin());
+    for (NodeId& neighbor : nodes) {
+      at = (at + step) % online_.size();
+      neighbor = online_[at];
+    }
+    std::ranges::sort(nodes);
+    return nodes;
+  }
+
+  std::vector<NodeId> online_;
+};
+
+}  // namespace andyx::server
