@@ -270,8 +270,7 @@ class ClusterRestore {
   }
 
   Result<RestoreDamage> download(const RestorePlan& plan) {
-    shard().upgrade_format(
-        storage_format_of(image_.feature_level).value_or(storage::Format::kLogIndex));
+    shard().upgrade_format(storage::Format::kLogIndex);
     ANDYX_TRY(put_durably(shard(), kUnfinishedRestoreKey, std::to_string(backup_.name.id.backup)));
     auto others = partitions_of_earlier_attempts(shard());
     ANDYX_TRY(others);
@@ -317,6 +316,9 @@ class ClusterRestore {
                                       {.group = next_group(image_.group),
                                        .alone = {{cluster, target_.node_id, directory_->disk_id}},
                                        .skipped_positions = skipped});
+    // From format 7, the shard sorts its batches, which would have disturbed the earlier reads.
+    if (const auto format = storage_format_of(image_.feature_level))
+      shard().upgrade_format(*format);
     ANDYX_TRY(begin_group(directory_->own(target_), std::nullopt, *recovered, 0));
     std::vector<storage::StatePut> rows{
         {storage::Table::kMeta, kUnfinishedRestoreKey, std::nullopt}};

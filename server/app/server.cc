@@ -712,6 +712,7 @@ Status Server::stop() {
   node_.cluster = nullptr;
   node_.replication = nullptr;
   node_.cleaner.reset();
+  if (node_.read_pool) node_.read_pool->stop();  // Its last jobs still use the pointer.
   node_.read_pool.reset();
   if (node_.schemas) node_.schemas->stop();
   const auto is_current = [](const auto& loop) { return broker_of(*loop).has_current_replicas(); };

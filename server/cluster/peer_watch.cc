@@ -40,7 +40,7 @@ PeerWatch::PeerWatch(net::Loop& loop, NodeLinksOptions options, FailureTimeout t
       ticked_ms_(net::boottime_ms()),
       links_(NodeLinks::create(loop, options_)),
       timer_(loop.timer()) {
-  timer_->start(kPeerPingMs, kPeerPingMs, [this] { tick(); });
+  timer_->start(kPeerPingMs, 0, [this] { tick(); });
 }
 
 PeerWatch::~PeerWatch() { alive_.reset(); }
@@ -98,6 +98,9 @@ void PeerWatch::tick() {
   const std::uint64_t now_ms = net::boottime_ms();
   if (has_stalled(now_ms)) resumed_ms_ = now_ms;
   ticked_ms_ = now_ms;
+  // With a fixed interval, every ping could miss a stall that recurs, as under a CPU quota.
+  constexpr std::uint64_t kJitterMs = 100, kOddFactor = 2'654'435'761;
+  timer_->start(kPeerPingMs - (now_ms * kOddFactor >> 16U) % kJitterMs, 0, [this] { tick(); });
   std::pair<NodeId, const Peer*> due{0, nullptr};
   for (auto& [node, peer] : peers_) {
     if (peer.silent_since_ms) peer.silent_since_ms = std::max(*peer.silent_since_ms, resumed_ms_);

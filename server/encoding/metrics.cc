@@ -243,7 +243,7 @@ void write_findings(MetricText& text, const Node& node, const Image& image) {
       "andyx_node_verdict", kGauge,
       "1 for the verdict on each node that is not healthy. Only the controller reports it.");
   for (const auto& [id, finding] : findings) {
-    if (finding.verdict != NodeVerdict::kHealthy)
+    if (finding.is_sick())
       text.add(1, {{"node", std::to_string(id)}, {"verdict", verdict_name(finding.verdict)}});
   }
   text.family(

@@ -184,8 +184,9 @@ Outcome run_cluster_demote(Session& session, const ClusterDemote& command) {
       session, admin.node_demote(command.node, !command.off),
       {{"node_id", command.node}, {"demoted_by_operator", !command.off}},
       node_name(command.node) +
-          (command.off ? " may lead partitions again, unless it is sick"
-                       : " is demoted: its mains move to other nodes, and its replicas stay"));
+          (command.off
+               ? " may lead partitions again, unless it is sick"
+               : " is demoted: its mains move to the nodes that are not demoted, and its replicas stay"));
 }
 
 Outcome run_command(Session& session, const ClusterReplace& command) {

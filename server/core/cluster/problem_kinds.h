@@ -30,7 +30,7 @@ inline constexpr ProblemKind kNodeUnreachable{
     .meaning =
         "A node sends heartbeats, but most other nodes cannot exchange requests or Raft messages with it.",
     .remedy =
-        "Check the node's firewall, its advertised address in DNS, and the MTU of its network. It gets its mains back automatically after it has recovered.",
+        "Check the node's firewall, its advertised address in DNS, and the MTU of its network. The verdict ends automatically after it has recovered.",
     .origin = ProblemOrigin::kCluster,
     .is_error = true};
 inline constexpr ProblemKind kNodeSlow{

@@ -225,10 +225,11 @@ void Verdicts::sample_speed(const Image& image, const NodeRecord& node, std::int
   if (!usual_ms || commit_ms + link_ms <= kSlowFactor * *usual_ms) return;
   state.slow_samples.set(0);
   if (state.slow_samples.count() < kSlowOfSamples) return;
+  const std::string symptom =
+      commit_ms >= link_ms ? fmt::format("its disk took {} ms for a commit", commit_ms)
+                           : fmt::format("its responses took {} ms longer than usual", link_ms);
   note(state, NodeVerdict::kSlow,
-       fmt::format("is slow: its disk took {} ms for a commit, and its responses took {} ms longer "
-                   "than usual, whereas other nodes need {} ms for both",
-                   commit_ms, link_ms, *usual_ms),
+       fmt::format("is slow: {}, whereas the delay of other nodes is {} ms", symptom, *usual_ms),
        now_ms);
 }
 

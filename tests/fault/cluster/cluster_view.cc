@@ -113,8 +113,8 @@ ClusterView observe(const std::vector<net::Address>& nodes,
     view.voters.clear();
     take(view.voters, reply->voters());
     view.demoted.clear();
-    for (const auto* node : *reply->nodes()) {
-      if (node->demoted()) view.demoted.push_back(node->node_id());
+    for (const auto* member : *reply->nodes()) {
+      if (member->demoted()) view.demoted.push_back(member->node_id());
     }
   }
   return view;

@@ -455,7 +455,11 @@ bool wipe_two_disks(const Fault& fault) {
   fault.hold(members[0]->host() + " and " + members[1]->host());
   members[0]->release();
   members[1]->release();
-  if (members.size() > 3) return true;
+  if (members.size() > 3) {
+    // If the third replica left its set now, the two empty ones would remain as its only members.
+    fault.admin.await_health();
+    return true;
+  }
   Machine& survivor = *members[2];
   survivor.stop();
   fault.hold("force-recover " + survivor.host());
