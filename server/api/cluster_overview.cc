@@ -1,5 +1,7 @@
 #include "server/api/cluster_overview.h"
 
+#include <algorithm>
+#include <map>
 #include <utility>
 
 #include "server/api/released_calls.h"
@@ -123,6 +125,25 @@ SafeToStop unsafe_without_controller(const std::string& silence) {
   return {.safe = false, .why = "the controller did not respond: " + silence};
 }
 
+// A node that hangs is still in the in-sync sets and among the voters for a few seconds.
+SafeToStop check_reports(const Node& here, const Image& image, NodeId stopping,
+                         const std::map<NodeId, NodeReport>& reports) {
+  const std::uint32_t stalled_ms = here.config.failure_timeout.ms;
+  for (const auto& [id, report] : reports) {
+    const auto record = image.find_node(id);
+    if (id == stopping || !record || !record->alive) continue;
+    const std::string name = "node " + std::to_string(id);
+    if (report.stopping) return {false, name + " is stopping, or has suspended its service"};
+    if (std::max(report.oldest_write_ms, report.slowest_loop_ms) >= stalled_ms ||
+        !report.metadata_stopped.empty())
+      return {
+          false,
+          name +
+              " hangs, or cannot store messages or metadata. Run andyx-cli problems for the cause"};
+  }
+  return {};
+}
+
 void query_cluster(CoreLoop& loop, bool is_forwarded,
                    std::move_only_function<void(const NodeFrame&)> relayed,
                    std::move_only_function<void(const ClusterOverview&)> here) {
@@ -178,13 +199,12 @@ void find_cluster_condition(CoreLoop& loop,
 void advise_stop_here(CoreLoop& here, const NodeId& node, Done<SafeToStop> done) {
   with_members(here, [&here, node, respond = std::move(done)](const Members& members) mutable {
     UnreadyIndexes unready;
-    Findings findings;
-    if (const ClusterController* cluster = here.node().cluster) {
-      findings = cluster->findings();
-      for (const auto& [id, report] : cluster->reports())
-        unready.report(id, report.unready_indexes, 0);
-    }
-    respond(safe_to_stop(here.image(), node, members.voters, unready, findings));
+    const ClusterController* const cluster = here.node().cluster;
+    const auto reports = cluster != nullptr ? cluster->reports() : std::map<NodeId, NodeReport>{};
+    for (const auto& [id, report] : reports) unready.report(id, report.unready_indexes, 0);
+    const SafeToStop advice = safe_to_stop(here.image(), node, members.voters, unready,
+                                           cluster != nullptr ? cluster->findings() : Findings{});
+    respond(advice.safe ? check_reports(here.node(), here.image(), node, reports) : advice);
   });
 }
 

@@ -190,7 +190,7 @@ class ListeningDoor : public Door {
 
   static constexpr std::uint64_t kPatienceMs = 1'000;  // with a stranger whose place others want
   static constexpr std::uint64_t kReserveMs = 5'000;
-  static constexpr std::uint64_t kMaxExempt = 16 * limits::kMaxNodes;
+  static constexpr std::uint64_t kMaxExempt = std::uint64_t{16} * limits::kMaxNodes;
 
   std::map<std::uint64_t, std::uint64_t> reserve_;    // by id, so oldest first: the time of arrival
   std::map<std::uint64_t, std::uint64_t> strangers_;  // by id, so by age: when they came

@@ -25,7 +25,7 @@ constexpr std::uint32_t kLeaveMs = 50;  // between the steps of a node that stop
 // How long a node can be stuck before it suspends its service, at the default failure timeout.
 constexpr std::uint64_t kStalledAfterMs = 5'000;
 // How long a node waits before it counts as isolated, and between its disconnects of clients.
-constexpr std::uint64_t kIsolatedAfterMs = 12'000;
+constexpr std::uint64_t kIsolatedAfterMs = 6'000;
 
 }  // namespace
 

@@ -17,7 +17,7 @@ class CommitTimes {
   void add(std::size_t disk, const storage::ShardStatus& status, std::uint64_t now_ms,
            Observations& observations) {
     // One slow commit of an otherwise idle disk must not last long enough for a verdict.
-    constexpr std::uint64_t kRecentMs = 5'000, kLongestMs = 3'600'000;
+    constexpr std::uint64_t kRecentMs = 3'000, kLongestMs = 3'600'000;
     disks_.resize(std::max(disks_.size(), disk + 1));
     Latest& latest = disks_[disk];
     if (status.syncs != latest.syncs || status.sync_running_us != 0)

@@ -1,4 +1,7 @@
 // What Prometheus scrapes: this node, and the partitions whose main it is.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <array>
 #include <limits>
@@ -233,25 +236,30 @@ void write_cluster(MetricText& text, const Node& node, const Image& image) {
 }
 
 void write_findings(MetricText& text, const Node& node, const Image& image) {
-  const Findings findings = node.cluster != nullptr ? node.cluster->findings() : Findings{};
+  Findings findings;
+  if (node.cluster != nullptr && node.controller->leading()) {
+    findings = node.cluster->findings();
+    for (const NodeRecord& each : image.nodes) findings.try_emplace(each.id);
+  }
   text.family(
       "andyx_node_demoted", kGauge,
       "1 if a verdict or an operator keeps the node from leading partitions, otherwise 0. Every node reports the same values.");
   for (const NodeRecord& each : image.nodes)
     text.add(each.is_demoted() ? 1 : 0, {{"node", std::to_string(each.id)}});
-  text.family(
-      "andyx_node_verdict", kGauge,
-      "1 for the verdict on each node that is not healthy. Only the controller reports it.");
-  for (const auto& [id, finding] : findings) {
-    if (finding.is_sick())
-      text.add(1, {{"node", std::to_string(id)}, {"verdict", verdict_name(finding.verdict)}});
-  }
+  // A verdict without evidence is a start that takes its normal time.
+  text.family("andyx_node_verdict", kGauge,
+              "1 for the verdict on each node. Only the controller reports it.");
+  for (const auto& [id, finding] : findings)
+    text.add(1, {{"node", std::to_string(id)},
+                 {"verdict",
+                  verdict_name(finding.is_sick() ? finding.verdict : NodeVerdict::kHealthy)}});
   text.family(
       "andyx_node_unreachable", kGauge,
-      "1 for each node and each observer that cannot reach it. Only the controller reports it.");
+      "Number of other nodes that cannot reach the node. The label lists their ids. Only the controller reports it.");
   for (const auto& [id, finding] : findings) {
-    for (const NodeId observer : finding.unreachable_from)
-      text.add(1, {{"node", std::to_string(id)}, {"observer", std::to_string(observer)}});
+    text.add(number(finding.unreachable_from.size()),
+             {{"node", std::to_string(id)},
+              {"observers", fmt::to_string(fmt::join(finding.unreachable_from, ","))}});
   }
 }
 

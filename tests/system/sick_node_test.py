@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 import andyx
+
 from support.faulty_disk import Call, FaultyDisk
 from support.nodes import Cluster, Node
 from support.problems import await_problem
@@ -43,6 +44,18 @@ def test_commits_stop_waiting_for_a_slow_disk_unless_another_replica_fails(clust
     disk.repair()
     write_until(healthy, lambda: status_of(healthy, slow)["verdict"] == "healthy", "the recovery")
     cluster.settle()
+
+
+def test_no_other_node_is_safe_to_stop_while_a_disk_hangs(cluster: Cluster) -> None:
+    first, other, _ = cluster
+    disk = FaultyDisk(first, first.data)
+    first.restart()
+    cluster.create_topic("orders", 3)
+    disk.hang("w")
+    first.try_cli("--timeout", "1s", "produce", "orders", "paid")
+    wait_for(lambda: "cannot store messages" in other.try_cli("cluster", "status").stdout or status_of(other, first)["mains"] == 0, "the hang")
+    assert other.try_cli("cluster", "safe-to-stop", str(other.id)).returncode == 3
+    disk.repair()
 
 
 def test_an_operator_can_demote_the_controller_until_further_notice(cluster: Cluster) -> None:

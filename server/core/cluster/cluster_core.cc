@@ -1,6 +1,7 @@
 #include "server/core/cluster/cluster_core.h"
 
 #include <algorithm>
+#include <limits>
 #include <type_traits>
 #include <utility>
 
@@ -117,7 +118,7 @@ void ClusterCore::follow_nodes(std::int64_t now_ms) {
     unrest_ms_ = now_ms;
   }
   verdicts_.follow_nodes(*image_, now_ms);
-  if (expired.size() == 1) verdicts_.session_expired(expired.front(), *image_, now_ms);
+  if (expired.size() == 1) verdicts_.interrupted(expired.front(), *image_, now_ms);
   verdicts_.update(*image_, now_ms);
   update_ailing(now_ms);
 }
@@ -207,6 +208,10 @@ void ClusterCore::judge(NodeId node, const NodeHealth& health, std::int64_t now_
   const bool hangs = std::max(health.oldest_write_ms, health.slowest_loop_ms) >= options_.hang_ms;
   const bool astray = health.metadata_stopped || view_.astray.contains(node);
   const bool is_unfit = hangs || health.stopping || astray;
+  // The largest value stands for a disk that is full or has failed.
+  const bool disk_hangs = health.oldest_write_ms >= options_.hang_ms &&
+                          health.oldest_write_ms != std::numeric_limits<std::uint32_t>::max();
+  if (disk_hangs && unfit_.empty()) verdicts_.interrupted(node, *image_, now_ms);
   if (is_unfit ? unfit_.insert(node).second : unfit_.erase(node) > 0) update_ailing(now_ms);
   verdicts_.heartbeat(node, health.observations, is_unfit, now_ms);
   if (verdicts_.update(*image_, now_ms)) update_ailing(now_ms);

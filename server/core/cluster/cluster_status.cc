@@ -404,9 +404,9 @@ std::string_view cluster_word(const Image& image, const PartitionCounts& counts,
 }  // namespace
 
 const NodeFinding& finding_of(NodeId node, const ClusterFacts& facts) {
-  static const NodeFinding kNothing;
+  static const NodeFinding nothing;
   const auto found = facts.findings.find(node);
-  return found == facts.findings.end() ? kNothing : found->second;
+  return found == facts.findings.end() ? nothing : found->second;
 }
 
 void drop_stale_reports(const Image& image, std::map<NodeId, NodeReport>& reports) {

@@ -43,9 +43,9 @@ inline constexpr ProblemKind kNodeSlow{
     .is_error = true};
 inline constexpr ProblemKind kNodeUnstable{
     .code = "node_unstable",
-    .meaning = "A node has repeatedly gone offline and come back without a restart.",
+    .meaning = "A node has repeatedly gone offline or hung, and has come back without a restart.",
     .remedy =
-        "Check the node's network, and whether its process or machine is being paused. It rejoins the in-sync sets automatically after it has recovered.",
+        "Check the node's network and disks, and whether its process or machine is being paused. It rejoins the in-sync sets automatically after it has recovered.",
     .origin = ProblemOrigin::kCluster,
     .is_error = true};
 inline constexpr ProblemKind kLinkFailing{

@@ -22,9 +22,10 @@ constexpr std::int64_t kSampleMs = 250;
 constexpr std::int64_t kWarmUpMs = 15'000;  // A start reads and writes more than usual.
 constexpr std::int64_t kRecoveryMs = 15'000;
 
-constexpr std::size_t kSlowOfSamples = 40;
+// A disk that stalls half of the time is slow, but a busy machine also delays many responses.
+constexpr std::size_t kSlowOfSamples = 40, kSlowCommitsOfSamples = 27, kStillSlowOfSamples = 15;
 constexpr std::uint32_t kSlowMs = 100, kSlowFactor = 5;
-constexpr std::size_t kUnstableExpiries = 3;
+constexpr std::size_t kUnstableInterruptions = 3;
 constexpr std::int64_t kUnstableWindowMs = 300'000, kLongestRecoveryMs = 300'000;
 constexpr std::int64_t kForgetRelapsesMs = 3'600'000;
 
@@ -92,19 +93,21 @@ void Verdicts::raft_seen(const std::map<NodeId, std::uint32_t>& responses, std::
   }
 }
 
-void Verdicts::session_expired(NodeId node, const Image& image, std::int64_t now_ms) {
+void Verdicts::interrupted(NodeId node, const Image& image, std::int64_t now_ms) {
   for (const NodeRecord& other : image.nodes) {
     if (other.id != node && other.alive && !is_fresh(states_.at(other.id), now_ms)) return;
   }
   State& state = states_.at(node);
-  std::erase_if(state.expiries_ms,
+  std::erase_if(state.interruptions_ms,
                 [now_ms](std::int64_t ms) { return now_ms - ms > kUnstableWindowMs; });
-  state.expiries_ms.push_back(now_ms);
-  if (state.expiries_ms.size() < kUnstableExpiries) return;
-  note(state, NodeVerdict::kUnstable,
-       fmt::format("is unstable: it has been offline {} times within {} minutes without a restart",
-                   state.expiries_ms.size(), kUnstableWindowMs / 60'000),
-       now_ms);
+  state.interruptions_ms.push_back(now_ms);
+  if (state.interruptions_ms.size() < kUnstableInterruptions) return;
+  note(
+      state, NodeVerdict::kUnstable,
+      fmt::format(
+          "is unstable: it has been offline or has hung {} times within {} minutes without a restart",
+          state.interruptions_ms.size(), kUnstableWindowMs / 60'000),
+      now_ms);
 }
 
 void Verdicts::note(State& state, NodeVerdict verdict, std::string text, std::int64_t now_ms) {
@@ -216,6 +219,7 @@ std::optional<std::uint32_t> Verdicts::usual_delay_ms(const Image& image, NodeId
 void Verdicts::sample_speed(const Image& image, const NodeRecord& node, std::int64_t now_ms) {
   State& state = states_.at(node.id);
   state.slow_samples <<= 1;
+  state.slow_commit_samples <<= 1;
   if (!state.observations || !is_fresh(state, now_ms) || now_ms < state.warm_from_ms) return;
   const std::uint32_t link_ms = state.delay_ms - state.observations->commit_ms;
   const std::uint32_t commit_ms =
@@ -224,7 +228,12 @@ void Verdicts::sample_speed(const Image& image, const NodeRecord& node, std::int
   const auto usual_ms = usual_delay_ms(image, node.id);
   if (!usual_ms || commit_ms + link_ms <= kSlowFactor * *usual_ms) return;
   state.slow_samples.set(0);
-  if (state.slow_samples.count() < kSlowOfSamples) return;
+  state.slow_commit_samples.set(0, commit_ms > kSlowMs && commit_ms >= link_ms);
+  const std::size_t needed =
+      state.verdict == NodeVerdict::kSlow ? kStillSlowOfSamples : kSlowOfSamples;
+  if (state.slow_samples.count() < needed &&
+      state.slow_commit_samples.count() < kSlowCommitsOfSamples)
+    return;
   const std::string symptom =
       commit_ms >= link_ms ? fmt::format("its disk took {} ms for a commit", commit_ms)
                            : fmt::format("its responses took {} ms longer than usual", link_ms);

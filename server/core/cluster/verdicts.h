@@ -1,4 +1,4 @@
-// Derives one verdict for each node from what the other nodes observe. docs/internals/cluster.md
+// Derives one verdict for each node from what the other nodes observe. docs/internals/verdicts.md
 // has the rules. A pure state machine of the controller; times are milliseconds of BOOTTIME.
 //
 // Thread: the control loop.
@@ -34,8 +34,8 @@ class Verdicts {
   void fetches_fail(NodeId observer, NodeId main, std::size_t followers, std::int64_t now_ms);
   // `responses` counts the Raft responses of each other member of the group.
   void raft_seen(const std::map<NodeId, std::uint32_t>& responses, std::int64_t now_ms);
-  // The node's session has expired, although it was not stopping.
-  void session_expired(NodeId node, const Image& image, std::int64_t now_ms);
+  // The node's disk has begun to hang, or its session has expired although it was not stopping.
+  void interrupted(NodeId node, const Image& image, std::int64_t now_ms);
 
   // Updates the findings, if that is due. Returns whether they have changed.
   bool update(const Image& image, std::int64_t now_ms);
@@ -67,8 +67,8 @@ class Verdicts {
     std::map<NodeId, std::int64_t> fetches_failed_ms{};  // by observer
     std::size_t followers = 0;
     std::uint32_t delay_ms = 0;
-    std::bitset<kSlowSamples> slow_samples{};
-    std::vector<std::int64_t> expiries_ms{};
+    std::bitset<kSlowSamples> slow_samples{}, slow_commit_samples{};
+    std::vector<std::int64_t> interruptions_ms{};
     std::array<Evidence, kVerdictNames.size()> evidence{};  // by verdict
     std::uint32_t relapses = 0;
     std::optional<std::int64_t> recovered_ms{};

@@ -69,7 +69,8 @@ export function NodeState({ node }: { node: ClusterNode }) {
   const up = ["online", "draining", "demoted", "disconnecting"].includes(status);
   const details = [
     node.evidence && node.verdict,
-    node.unreachable_from.length > 0 && `not reached by ${node.unreachable_from.map((id) => `node ${id}`).join(" and ")}`,
+    node.unreachable_from.length > 0 &&
+      `not reached by ${node.unreachable_from.map((id) => `node ${id}`).join(" and ")}`,
     node.connect_error && "accepts no new connection",
     node.draining && status !== "draining" && "draining",
     node.controller && "controller",

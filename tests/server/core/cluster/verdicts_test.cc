@@ -151,17 +151,33 @@ TEST_CASE("a voter counts only while Raft reaches it") {
   CHECK(describe_voters(running.cluster.image(), facts).contains("2 online"));
 }
 
-TEST_CASE("a node is slow only if it is much slower than its peers for 10 seconds") {
+TEST_CASE("a node is slow only if it is much slower than its peers for several seconds") {
   ObservedCluster running;
   for (const NodeId node : {1, 2, 3}) running.set_commit_ms(node, node == 3 ? 900 : 300);
   running.run(60'000);
   CHECK(running.codes().empty());
   for (const NodeId node : {1, 2}) running.set_commit_ms(node, 2);
-  running.run(9'000);
+  running.run(6'000);
   CHECK(running.codes().empty());
   running.run(2'000);
   CHECK(running.verdict(3) == NodeVerdict::kSlow);
   CHECK(running.codes() == Codes{"node_slow"});
+}
+
+TEST_CASE("a disk that stalls half of the time is slow, and one that keeps hanging is unstable") {
+  ObservedCluster running;
+  for (int stall = 0; stall < 8; ++stall) {
+    running.set_commit_ms(3, stall % 2 == 0 ? 900 : 2);
+    running.run(1'800);
+  }
+  CHECK(running.verdict(3) == NodeVerdict::kSlow);
+
+  ObservedCluster hanging;
+  for (int hang = 0; hang < 6; ++hang) {
+    hanging.health[3].oldest_write_ms = hang % 2 == 0 ? 2'500 : 0;
+    hanging.run(hang % 2 == 0 ? 900 : 30'000 - 4'500 * hang);
+  }
+  CHECK(hanging.verdict(3) == NodeVerdict::kUnstable);
 }
 
 TEST_CASE("an old slow commit of an idle node is no evidence") {

@@ -197,6 +197,7 @@ bool make_node_sick(const Fault& fault) {
   std::vector<Machine*> others = shuffled_members(fault);
   std::erase(others, &victim);
   std::vector<std::string> hosts;
+  hosts.reserve(others.size());
   for (const Machine* other : others) hosts.push_back(other->host());
   const std::uint16_t raft_port = fault.cluster.image()->find_node(victim.id())->peer_port;
 
