@@ -41,6 +41,11 @@ def test_an_offline_node_is_one_problem(tmp_path, look):
 
         page.get_by_role("link", name="Cluster", exact=True).click()
         row = page.get_by_role("row", name="Node 3")
+        press(row, "Demote")
+        submit(page, "Demote")
+        expect(row).to_contain_text("demoted")
+        press(row, "Stop demoting")
+        submit(page, "Stop demoting")
         press(row, "Drain")
         submit(page, "Drain")
         press(row, "Remove")

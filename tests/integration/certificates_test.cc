@@ -217,7 +217,7 @@ TEST_CASE("a certificate that expires soon is a problem") {
   const tls::CertificateFiles files;
   const tls::Files own = files.issue("node", {"127.0.0.1"}, 92, -90);
   Served served({"--tls-cert", own.certificate, "--tls-key", own.key});
-  CHECK(served.ask("/api/v3/problems").body.contains("certificate_expiring"));
+  CHECK(served.ask("/api/v3/activities/problems").body.contains("certificate_expiring"));
 }
 
 TEST_CASE("the expiry metric includes the CA in tls-ca") {
@@ -225,7 +225,7 @@ TEST_CASE("the expiry metric includes the CA in tls-ca") {
   const tls::Files own = files.issue("node", {"127.0.0.1"}, 100);
   Served served(
       {"--tls-cert", own.certificate, "--tls-key", own.key, "--tls-ca", files.authority()});
-  CHECK_FALSE(served.ask("/api/v3/problems").body.contains("certificate_expiring"));
+  CHECK_FALSE(served.ask("/api/v3/activities/problems").body.contains("certificate_expiring"));
   const std::string metrics = served.ask("/metrics").body;
   const std::string series = "\nandyx_tls_certificate_expiry_timestamp_seconds ";
   REQUIRE(metrics.contains(series));

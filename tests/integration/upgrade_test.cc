@@ -180,7 +180,7 @@ TEST_CASE("the last releases reject an upgraded data directory, and leave it int
                           .program = unpack_released(commit, "andyx-server", directory)});
   released.launch();
   CHECK(released.process().wait().value_or(0) != 0);
-  CHECK(released.log().contains("unsupported_version"));
+  CHECK(released.log().contains("data_dir_version"));
 
   current.start();
   CHECK(Cli(current).ok({"read", "t"}) == "kept\n");

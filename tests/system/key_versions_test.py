@@ -73,10 +73,11 @@ def test_tokens_rise_if_a_newer_backup_is_restored_after_an_older_one(start_node
 
 def test_the_skipped_offsets_do_not_use_up_a_size_limit(start_node: StartNode, tmp_path: Path) -> None:
     node = start_node(*Store(tmp_path).options)
-    node.create_topic("sized", 1, *INDEXED, "--retention-size", "100kB")
+    node.create_topic("sized", 1, *INDEXED)
     node.cli("key", "put", "sized", "other", "kept")
     backup = back_up(node)
     node.cli("backup", "restore-topic", "sized", "--backup", backup, "--as", "locks")  # This skips the time since 2026.
+    node.cli("retention", "set", "locks", "--retention-size", "100kB", "--yes")
     assert put(node, "new") > 1_000_000
     assert node.partitions("locks")[0]["bytes"] < 20_000
 

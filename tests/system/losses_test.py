@@ -61,6 +61,8 @@ def test_a_file_shortens_a_protected_retention_only_if_it_ends_the_protection(no
     assert (kept.returncode, path in kept.stderr) == (0, True), kept.stderr
     assert node.cli_json("export", path)["topic"][path]["retention"] == "7d"
     node.cli("retention", "set", topic, "--retention", "30d")
+    assert "retention" not in node.cli_json("export", path)["topic"][path]
+    node.cli("retention", "set", path, "--retention", "30d")
     uncovered = apply(node, f'{table}protected = true\n[tenant.{topic}]\nretention = "1d"', "--prune")
     assert error_lines(uncovered) == [2]
     node.cli("apply", "-", stdin=table + 'protected = false\nretention = "1d"')

@@ -5,11 +5,14 @@ from collections.abc import Callable
 from typing import Any
 
 import andyx
+import pytest
 
 from support.faulty_disk import Call, FaultyDisk
 from support.nodes import Cluster, Node
 from support.problems import await_problem
 from support.waiting import wait_for
+
+pytestmark = pytest.mark.failover
 
 
 def status_of(asked: Node, node: Node) -> dict[str, Any]:
@@ -88,13 +91,13 @@ def test_a_node_returns_although_clients_have_used_up_the_connections(start_clus
             try:
                 leaked.enter_context(node.client()).admin.cluster_status()
             except andyx.Error as error:
-                assert "too_many_connections" in repr(error)
+                assert "the server is full" in str(error)
                 return True
             return False
 
         for node in full:
             wait_for(lambda node=node: is_full(node), "the limit", pause_s=0)
-        assert "connections" in await_problem(full[0], "limit_nearly_reached")["summary"]
+        assert "so it rejects new clients" in full[0].cli("problems")
         assert "andyx_connections" in full[0].http("GET", "/metrics")
         restarted.start()
         wait_for(lambda: all(restarted.id in each["in_sync"] for each in full[0].partitions("orders")), "the restarted node")

@@ -59,8 +59,10 @@ class OneServer:
         self._node.start()
 
     def roll_back(self) -> None:
-        """Discards everything since save_data, as an unclean election would."""
+        """Discards everything since save_data, as the snapshot of a volume would, so that offsets are reused."""
         self._node.kill()
+        # A server recognizes a copy of its files by a new LOCK file, and then skips offsets.
+        (self._node.data / "LOCK").replace(self._directory / "saved/LOCK")
         shutil.rmtree(self._node.data)
         (self._directory / "saved").rename(self._node.data)
         self._node.start()

@@ -89,9 +89,11 @@ export function NodeActions({ node }: { node: ClusterNode }) {
   return (
     <span className="actions">
       {node.alive && <Button onClick={() => void showStopAdvice(node)}>Safe to stop?</Button>}
-      <Button needs="operate" onClick={() => toggleDemotion(node)}>
-        {node.demoted_by_operator ? "Stop demoting" : "Demote"}
-      </Button>
+      {(node.alive || node.demoted_by_operator) && (
+        <Button needs="operate" onClick={() => toggleDemotion(node)}>
+          {node.demoted_by_operator ? "Stop demoting" : "Demote"}
+        </Button>
+      )}
       <Button needs="operate" onClick={() => toggleDraining(node)}>
         {node.draining ? "Stop draining" : "Drain"}
       </Button>

@@ -118,8 +118,9 @@ TEST_CASE("one failing link demotes nobody") {
 TEST_CASE("a node that has been offline is not unreachable while its peers reconnect") {
   ObservedCluster running;
   running.beating.erase(3);
-  running.set_silence(3, 5'000);
-  running.run(5'000);
+  running.run(2'000);
+  running.set_silence(3, 2'000);
+  running.run(3'000);
   running.beating.insert(3);
   running.run(2'400);
   running.set_silence(3, 0);

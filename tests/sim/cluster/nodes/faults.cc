@@ -562,6 +562,11 @@ bool abandon_connections(const Fault& fault) {
   if (!follower) return false;
   block_routes(fault, {{follower->machine->host(), kEveryHost}}, Blocked::kOutgoing);
   sleep(4 * kSecond);  // until a stalled follower has left the in-sync set
+  // After several such outages, the follower is kept out for a while on purpose.
+  fault.cluster.await("no-recovery", [&] {
+    const auto record = fault.cluster.image()->find_node(follower->machine->id());
+    return record->verdict == server::NodeVerdict::kUnstable ? "the follower stays unstable" : "";
+  });
   if (!eventually(20 * kSecond, [&] { return fault.cluster.why_unhealthy().empty(); }))
     violation("no-recovery", "{}", fault.cluster.why_unhealthy());
   return true;
