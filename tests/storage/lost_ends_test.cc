@@ -16,7 +16,8 @@ struct ManyLogs {
   ManyLogs() {
     REQUIRE(append(*shard, 1, 0, {}) == ErrorCode::kOk);
     REQUIRE(shard->close());
-    shard = open_or_fail({.directory = source.path()});
+    // The reclaimer would flush the WAL at some point after a log is dropped.
+    shard = open_or_fail({.directory = source.path(), .reclaims_space = false});
     append_to_busy_logs();
     REQUIRE(append(*shard, 2, 0, {.count = 5}) == ErrorCode::kOk);
   }
@@ -59,6 +60,7 @@ TEST_CASE_FIXTURE(ManyLogs, "a lost WAL costs each of many logs exactly what it 
   CHECK(end_of(kFirstBusy + 1) == 1);
   for (LogId log = kFirstBusy + 2; log < kFirstBusy + kBusyLogs; ++log)
     REQUIRE(end_of(log) == busy_end);
+  REQUIRE_FALSE(shard->lost().empty());
   CHECK(shard->lost().front().log == 2);
   CHECK(report.ends_proved);
 }

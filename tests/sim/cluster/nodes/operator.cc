@@ -64,13 +64,19 @@ void Operator::await_health() {
   });
 }
 
+bool Operator::end_late_drains() {
+  const auto image = cluster_.image();
+  bool has_found = false;
+  for (const server::NodeRecord& node : image->nodes) {
+    if (node.draining) set_draining(node.id, false);
+    has_found = has_found || node.draining;
+  }
+  return has_found;
+}
+
 void Operator::await_no_problems(bool has_backlogs) {
   cluster_.await("problem-remains", [&]() -> std::string {
-    // A request that timed out can take effect late.
-    const auto image = cluster_.image();
-    for (const server::NodeRecord& node : image->nodes) {
-      if (node.draining) set_draining(node.id, false);
-    }
+    end_late_drains();
     const auto listed = admin_.problems();
     if (!listed) return listed.error().message;
     for (const client::ProblemInfo& problem : listed->problems) {

@@ -18,6 +18,9 @@ class Operator {
 
   // Waits until the cluster is healthy and reports so. No procedure may be running.
   void await_health();
+  // Ends the drains of requests that timed out and took effect late. Returns whether there were
+  // any.
+  bool end_late_drains();
   // Waits until only losses are listed. With `has_backlogs`, the workloads have left messages.
   void await_no_problems(bool has_backlogs);
   // Creates and deletes a topic.

@@ -139,6 +139,7 @@ void Scenario::recover() {
   faults_.clear();  // waits for their ends
   clients_.set_has_faults(false);
   operator_->await_health();
+  while (operator_->end_late_drains()) operator_->await_health();
   milestone("the cluster is healthy");
 }
 
