@@ -67,7 +67,7 @@ TEST_CASE("any node is a front door for a client that asks for it") {
 }
 
 TEST_CASE("a client learns that the node behind its gateway takes connections and says nothing") {
-  NodeGroup nodes({.failover = true});
+  NodeGroup nodes;  // With failovers, the gateway would disconnect its clients at about that time.
   ServerProcess& broker = nodes.add();
   ServerProcess& balancer = nodes.add("balancer");
   broker.process().send_signal(SIGSTOP);  // its port still takes connections

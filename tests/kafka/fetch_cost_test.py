@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from support.aging import metrics
+from support.corruption import corrupt_value
 from support.faulty_disk import FaultyDisk
 from support.nodes import Node
 from support.raw import record_batch
@@ -188,8 +189,7 @@ def test_the_batches_before_a_corrupt_one_are_returned(cold_node: Node, topic: s
     values = [random.Random(number).randbytes(1_000) for number in range(8)]
     append(cold_node, topic, [0], *values)
     cold_node.stop()
-    for path in cold_node.data.rglob("*.log"):
-        path.write_bytes(path.read_bytes().replace(values[5][500:516], bytes(16)))
+    corrupt_value(cold_node, values[5])
     cold_node.start()
     request = fetch_request(topic, {0: 0}, min_bytes=MEGABYTE, max_wait_ms=10_000)
     assert values_of(fetched(cold_node.request(request, 12))[0])[:5] == values[:5]

@@ -14,6 +14,7 @@ from kafka import errors
 from kafka.protocol.admin import DescribeLogDirsRequest
 from kafka.protocol.consumer import OffsetForLeaderEpochRequest
 
+from support.corruption import corrupt_value
 from support.nodes import Cluster, Node
 from support.raw import Connection, batches_of, record_batch, records_of
 from support.records import (
@@ -223,11 +224,8 @@ def test_a_fetch_skips_lost_batches(start_node: Callable[..., Node], topic: str)
     for value in values:
         produce(node, topic, record_batch([value]))
     node.stop()
-    for path in (path for path in node.data.rglob("*") if path.is_file()):
-        data = path.read_bytes()
-        damaged = data.replace(values[1][9000:9016], bytes(16)).replace(values[3][9000:9016], bytes(16))
-        if damaged != data:
-            path.write_bytes(damaged)
+    corrupt_value(node, values[1])
+    corrupt_value(node, values[3])
     node.start()
 
     def batches_at(offset: int) -> list[Any]:
