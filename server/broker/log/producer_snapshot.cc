@@ -259,13 +259,40 @@ bool ProducerSnapshot::delete_below(Offset start) {
   CoreLoop& loop = partition_.loop();
   deletion_deadline_ = std::make_shared<bool>();
   loop.deadlines().add(loop.net_loop().now_ms() + kMaxWaitForSnapshotMs, deletion_deadline_,
-                       [this] {
-                         deletion_deadline_.reset();
-                         // A truncation repeats the deletion when it has finished.
-                         if (!partition_.messages().cutting())
-                           partition_.shorten_log(std::exchange(pending_start_, 0));
-                       });
+                       [this] { delete_without_snapshot(); });
   return true;
+}
+
+// While commits stall, no snapshot of the end can be written. The start is committed, so a
+// checkpoint there replaces the batches. Without it, a restart would expect sequences that were
+// already used.
+void ProducerSnapshot::delete_without_snapshot() {
+  deletion_deadline_.reset();
+  // A truncation repeats the deletion when it has finished.
+  if (partition_.messages().cutting()) return;
+  const Offset start = std::exchange(pending_start_, 0);
+  Stored next = stored_;
+  std::vector<storage::StatePut> puts;
+  if (!writing_ && !core_.failed() && may_write_deltas() && next.skipped.empty() &&
+      start <= core_.end_offset())
+    next.checkpoints.add(partition_.id(), core_.producers(), start, start, puts);
+  if (puts.empty()) {
+    partition_.shorten_log(start);
+    return;
+  }
+  captured_.reset();  // It lists the previous checkpoints.
+  core_.producers().discard_changes();
+  requested_ = writing_ = true;
+  partition_.write_begins();
+  auto written = [this, keep = partition_.shared_from_this(), start,
+                  checkpoints = std::move(next.checkpoints)](ErrorCode error) {
+    writing_ = false;
+    if (error == ErrorCode::kOk) stored_.checkpoints = checkpoints;
+    if (!closed_) partition_.shorten_log(start);
+    advance();
+    keep->write_ended();
+  };
+  partition_.writes().add({}, std::move(puts), std::move(written), Awaited::kNo);
 }
 
 void ProducerSnapshot::rolled_back(Offset from) {

@@ -94,6 +94,7 @@ class ProducerSnapshot {
 
   bool may_write_deltas() const;
   bool is_mostly_obsolete() const;
+  void delete_without_snapshot();
   void advance();
   void advance_soon();
   void retry_later(ErrorCode error);

@@ -384,5 +384,24 @@ TEST_CASE_FIXTURE(TwoNodes,
   at(1, [&](Partition& p) { CHECK(position(p) == 1); });
 }
 
+TEST_CASE("a deletion while commits stall keeps the sequences of the producers") {
+  ScriptedCluster cluster(2, Copies{{1, 2}});
+  REQUIRE(cluster.until_serving(1));
+  for (std::uint64_t sequence = 0; sequence < 3; ++sequence) REQUIRE(cluster.produce(1, sequence));
+  cluster.cut(1, 2);
+  std::ignore = cluster.produce_lightly(1, 3);  // No snapshot of the end can be committed now.
+  REQUIRE(cluster.until(1, [](Partition& p) { return p.core().durable_offset() == 4; }));
+  std::vector<std::uint8_t> before;
+  REQUIRE(cluster.until(1, [&](Partition& p) {
+    before = p.core().producers().encode(4);
+    p.advance_start(3);
+    return true;
+  }));
+  storage::StorageShard& shard = cluster.disk(1).shard();
+  const auto log = [&] { return *shard.log_state(data_log(kPartition)); };
+  REQUIRE(cluster.until(1, [&](Partition&) { return log().start_offset == 3; }));
+  CHECK(ProducerSnapshot::recover(shard, kPartition, log())->table.encode(4) == before);
+}
+
 }  // namespace
 }  // namespace andyx::server::testing
