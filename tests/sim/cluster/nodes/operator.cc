@@ -248,7 +248,9 @@ void Operator::drain_and_remove(Machine& member) {
 void Operator::drain(const Machine& member) {
   const NodeId id = member.id();
   set_draining(id, true);
+  const Time began = now();
   cluster_.await("operator-stuck", [&] {
+    if (member.node() == nullptr && now() > began + (90 * kSecond)) stop_awaiting(id);
     const auto image = cluster_.image();
     // An earlier request that timed out can take effect late.
     restore_replication_factors();
@@ -257,6 +259,21 @@ void Operator::drain(const Machine& member) {
     }
     return image->loads.of(id).copies == 0 ? "" : fmt::format("node {} is not drained", id);
   });
+}
+
+// A restarted main waits without a limit if an incomplete replica has messages of a later epoch.
+// The remedy is a forced election. Only the dead node has lost its disk, so the main is complete.
+void Operator::stop_awaiting(NodeId dead) {
+  const auto image = cluster_.image();
+  for (const server::Topic& topic : image->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      if (record.main == 0 || !server::holds(record.eligible, dead)) continue;
+      const server::Node* const main = cluster_.machine(record.main).node();
+      if (main != nullptr &&
+          std::ranges::count(main->problems->list(), "replica_awaited", &server::Problem::code) > 0)
+        force_election(topic.name.path(), record.index, record.main);
+    }
+  }
 }
 
 void Operator::remove(Machine& member) {

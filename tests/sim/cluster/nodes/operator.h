@@ -60,6 +60,7 @@ class Operator {
               ErrorCode done = ErrorCode::kOk);
   void set_draining(NodeId node, bool is_on);
   void restore_replication_factors();
+  void stop_awaiting(NodeId dead);
   void await_start(const Machine& member);
 
   Cluster& cluster_;
