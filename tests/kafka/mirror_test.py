@@ -506,6 +506,29 @@ def test_new_records_do_not_hide_what_a_promotion_by_hand_has_left_out(source: N
         wait_for(lambda: mirror.result("status")[0]["missing_offsets"] == 5, "the gap", pause_s=0.3)
 
 
+def test_the_offsets_that_a_restored_source_skips_are_not_taken_for_compaction(
+    start_node: Callable[..., Node], node: Node, topic: str, tmp_path: Path
+) -> None:
+    source, copy = start_node(), tmp_path / "copy"
+    mirror = Mirror(tmp_path, source.kafka, node.native, topic)
+    source.create_topic(topic, 1, "--compacted", "--set", "key-index=true")
+    source.cli("key", "put", topic, "owner", "kept")
+    source.stop()
+    shutil.copytree(source.data, copy, ignore=shutil.ignore_patterns("*.sock", "reserve"))
+    source.start()
+    source.cli("key", "put", topic, "owner", "lost")
+    with mirror.running():
+        mirror.await_copy()
+    source.stop()
+    shutil.rmtree(source.data)
+    copy.rename(source.data)
+    source.start()
+    source.cli("key", "put", topic, "other", "new")
+    with mirror.running():
+        mirror.await_states(("stopped", "source_diverged"))
+        mirror.assert_refused("source_diverged")
+
+
 def test_an_inherited_policy_does_not_replace_unlimited_retention(source: Node, node: Node, topic: str, tmp_path: Path) -> None:
     create_topic(source.kafka, topic, 1, {"retention.ms": "-1"})
     send(source.kafka, topic, range(10))

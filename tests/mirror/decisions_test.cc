@@ -175,5 +175,15 @@ TEST_CASE("a compacted topic differs only in the last value of a key") {
   CHECK(digest_of(0, 0, "k", "", {}).content != digest_of(0, 0, "k", batch::kNull, {}).content);
 }
 
+TEST_CASE("compaction does not explain a source that has only an older value of a key") {
+  const RecordDigest old{0, 1, 10}, latest{1, 1, 11}, tombstone{1, 1, 12, true};
+  for (const RecordDigest* lost : {&latest, &tombstone}) {
+    RecordComparison comparison(true);
+    comparison.add(&old, &old);
+    comparison.add(nullptr, lost);
+    CHECK(comparison.differences(false) == std::vector<Difference>{{1, "unexpected"}});
+  }
+}
+
 }  // namespace
 }  // namespace andyx::mirror

@@ -89,8 +89,9 @@ bool compare_record(const LastRecord& last, PlanInput input) {
   if (is_hidden || (found != digests.end() && found->content != last.digest->content)) {
     last.each->verdict = {State::kStopped, Problem::kSourceDiverged,
                           fmt::format("the source has another record at offset {}", offset)};
-  } else if (found == digests.end() && copy.note && copy.note->topic_id.empty()) {
-    // Only the other records can show whether this is still the same topic.
+  } else if (found == digests.end() && copy.note) {
+    // Only the other records can show whether compaction has removed it. The source could also be
+    // another topic, or a restored one that has skipped the offsets of its lost records.
     copy.note->doubt_end = std::max(copy.note->doubt_end, copy.end);
     copy.is_note_amended = true;
   }

@@ -227,7 +227,7 @@ Result<Verdict> compare_keys(Clusters& clusters, const std::string& name, std::u
       return Verdict{
           State::kStopped, Problem::kSourceDiverged,
           fmt::format(
-              "the source has deleted the key of the record at offset {}, and the copy lacks its tombstone; raise delete.retention.ms at the source",
+              "the source has lost the record at offset {}, or has deleted its key and the copy lacks its tombstone; in that case, raise delete.retention.ms at the source",
               same->offset)};
     }
     earlier = std::move(*found);

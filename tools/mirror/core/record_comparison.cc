@@ -98,6 +98,7 @@ void RecordComparison::add(const RecordDigest* original, const RecordDigest* cop
     const Offset value_at = record.is_tombstone ? kNoOffset : record.offset;
     if (original != nullptr) last.original = value_at;
     if (copy != nullptr) last.copy = value_at;
+    last.lost = original == nullptr && last.original != kNoOffset ? record.offset : kNoOffset;
   }
 }
 
@@ -105,6 +106,10 @@ std::vector<Difference> RecordComparison::differences(bool with_missing) const {
   std::vector<Difference> all = found_;
   for (const auto& [key, last] : last_) {
     if (last.original == last.copy || all.size() >= kMaxDifferences) continue;
+    if (last.lost != kNoOffset) {
+      all.push_back({last.lost, "unexpected"});
+      continue;
+    }
     if (last.original != kNoOffset && !with_missing) continue;
     all.push_back(last.original != kNoOffset ? Difference{last.original, "missing"}
                                              : Difference{last.copy, "unexpected"});

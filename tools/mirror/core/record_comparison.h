@@ -66,6 +66,9 @@ class RecordComparison {
   // The offsets of a key's last value. They are kNoOffset if it has none, or a tombstone.
   struct LastValue {
     Offset original = kNoOffset, copy = kNoOffset;
+    // The copy's record that follows the source's last one. Compaction removes the earlier record
+    // first, so the source has lost it.
+    Offset lost = kNoOffset;
   };
 
   const bool compacted_;
