@@ -71,6 +71,7 @@ class FrameConnection final : private net::ConnectionHandler {
   std::optional<net::LooseConnection> let_go();
   std::uint64_t last_received_ms() const { return connection_->last_received_ms(); }
   const std::string& peer() const { return connection_->peer(); }
+  std::uint32_t retransmissions() const { return connection_->retransmissions(); }
   bool encrypted() const { return connection_->encrypted(); }
   std::vector<net::CertifiedName> certified_names() const { return connection_->certified_names(); }
 

@@ -111,6 +111,8 @@ class Connection {
 
   virtual std::uint64_t last_received_ms() const = 0;  // loop's now_ms of the last bytes
   virtual const std::string& peer() const = 0;         // "127.0.0.1:4711"
+  // Counts the packets that were sent again so far. It is 0 if the system does not tell.
+  virtual std::uint32_t retransmissions() const { return 0; }
   virtual bool encrypted() const { return false; }
   // Of the certificate that the other side has shown, where it was checked: what it is issued to.
   virtual std::vector<CertifiedName> certified_names() const { return {}; }

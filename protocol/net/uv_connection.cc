@@ -47,6 +47,15 @@ class UvConnection::Face final : public Connection {
   std::optional<LooseConnection> let_go() override { return core_->let_go(); }
   std::uint64_t last_received_ms() const override { return core_->last_received_ms_; }
   const std::string& peer() const override { return core_->peer_; }
+  std::uint32_t retransmissions() const override {
+    uv_os_fd_t fd = -1;
+    tcp_info info{};
+    socklen_t length = sizeof info;
+    if (!open() || uv_fileno(reinterpret_cast<const uv_handle_t*>(&core_->tcp_), &fd) != 0 ||
+        getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &length) != 0)
+      return 0;
+    return info.tcpi_total_retrans;
+  }
 
  private:
   std::shared_ptr<UvConnection> core_;

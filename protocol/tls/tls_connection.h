@@ -41,6 +41,7 @@ class TlsConnection final : public net::Connection, private net::ConnectionHandl
   std::optional<net::LooseConnection> let_go() override;
   std::uint64_t last_received_ms() const override { return connection_->last_received_ms(); }
   const std::string& peer() const override { return connection_->peer(); }
+  std::uint32_t retransmissions() const override { return connection_->retransmissions(); }
   bool encrypted() const override { return state_ == State::kOpen; }
   std::vector<net::CertifiedName> certified_names() const override;
 

@@ -90,6 +90,7 @@ struct NodeStatus {
   PeerId lead_transferee = kNone;
   ConfState conf;
   std::map<PeerId, ProgressView> progress;  // leader only; empty elsewhere
+  std::vector<PeerId> unconnected{};        // the voters to which the host has no connection
 };
 
 class Raft;  // raft.h: for this library only

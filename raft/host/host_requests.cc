@@ -156,7 +156,12 @@ void HostCore::remove_peer(PeerId peer) {
 }
 
 void HostCore::status(std::move_only_function<void(NodeStatus)> done) {
-  done(running() ? node_->status() : NodeStatus{.id = options_.store.identity.peer});
+  if (!running()) return done(NodeStatus{.id = options_.store.identity.peer});
+  NodeStatus status = node_->status();
+  for (const PeerId voter : status.conf.voters) {
+    if (voter != status.id && !transport_->connected(voter)) status.unconnected.push_back(voter);
+  }
+  done(std::move(status));
 }
 
 void HostCore::on_leader_change(std::function<void(SoftState, Term)> changed) {

@@ -249,8 +249,14 @@ bool ClusterParts::has_controller() const {
 }
 
 // A lost connection is the only signal that makes every client ask another node for metadata.
-void ClusterParts::check_isolation(const std::vector<Sighting>& sightings) {
+void ClusterParts::check_isolation(std::vector<Sighting> sightings) {
+  constexpr std::uint64_t kThreePingsMs = 1'500;
   if (!registered_ || has_controller()) return;
+  for (Sighting& each : sightings) {
+    if (node_.introductions->pings().has_pinged(each.expected_node, kThreePingsMs,
+                                                net::boottime_ms()))
+      each.refused = false;
+  }
   const bool was_isolated = !isolation_.successors().empty();
   const bool disconnects = isolation_.probed(*node_.controller->image(), sightings, loop_.now_ms());
   replication_->set_successors(isolation_.successors());
@@ -408,7 +414,8 @@ std::uint32_t ClusterParts::slowest_loop_ms() const {
 }
 
 Observations ClusterParts::observe(const storage::ShardStatus& storage) {
-  Observations observations{.peers = peer_watch_->observations()};
+  Observations observations{.peers = peer_watch_->observations(),
+                            .unconnected_voters = cluster_->members().unconnected};
   const std::uint64_t now_ms = net::boottime_ms();
   commit_times_.add(0, storage, now_ms, observations);
   if (node_.disks == nullptr || node_.disks->is_single()) return observations;

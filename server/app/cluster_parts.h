@@ -75,7 +75,7 @@ class ClusterParts final : private NodeLinks::Events {
   std::string why_stalled() const;
   void suspend_or_resume();
   bool has_controller() const;
-  void check_isolation(const std::vector<Sighting>& sightings);
+  void check_isolation(std::vector<Sighting> sightings);
   void announce();
   void use_addresses();
   void keep_others();

@@ -353,7 +353,7 @@ void ClusterController::group_seen(const raft::NodeStatus& status) {
     const std::lock_guard lock(mutex_);
     voters_ = status.conf.voters;
     members_ = {nodes_of(status.conf.voters, *image_), nodes_of(status.conf.learners, *image_),
-                node_of(status.soft.leader)};
+                node_of(status.soft.leader), nodes_of(status.unconnected, *image_)};
   }
   if (failed_) return hand_leadership_on(status);
   if (leading_) {

@@ -75,6 +75,7 @@ class ClusterController final : public NodeSessions {
   struct Members {
     std::vector<NodeId> voters, learners;
     NodeId leader = 0;
+    std::vector<NodeId> unconnected{};  // the voters to which this node has no Raft connection
   };
   Members members() const;
   // The last report of each node; empty where this node does not lead.

@@ -35,7 +35,7 @@ auto make_peers(flatbuffers::FlatBufferBuilder& builder, const Observations& obs
     const auto error = peer.connect_error.empty() ? 0 : builder.CreateString(peer.connect_error);
     peers.push_back(protocol::CreatePeerObservation(builder, peer.node, peer.incarnation,
                                                     peer.has_responded, peer.silent_ms,
-                                                    peer.delay_ms, error));
+                                                    peer.delay_ms, error, peer.lost_pings));
   }
   return builder.CreateVector(peers);
 }
@@ -54,9 +54,13 @@ NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report
     flatbuffers::Offset<protocol::MeasuredLoad> load;
     if (report.load) load = make_load(builder, *report.load);
     const auto peers = report.observations ? make_peers(builder, *report.observations) : 0;
+    const auto unconnected = report.observations && !report.observations->unconnected_voters.empty()
+                                 ? builder.CreateVector(report.observations->unconnected_voters)
+                                 : 0;
     protocol::NodeHeartbeatBuilder body(builder);
     if (report.observations) {
       body.add_peers(peers);
+      body.add_unconnected_voters(unconnected);
       body.add_commit_ms(report.observations->commit_ms);
       body.add_has_recent_commit(report.observations->has_recent_commit);
     }

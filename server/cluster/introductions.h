@@ -11,6 +11,7 @@
 
 #include "protocol/base/error.h"
 #include "protocol/net/threads.h"
+#include "server/cluster/recent_pings.h"
 #include "server/core/cluster/whereabouts.h"
 
 namespace andyx::server {
@@ -47,6 +48,7 @@ class Introductions {
   NodeCard card() {
     return with([](Whereabouts& whereabouts) { return whereabouts.card(); });
   }
+  RecentPings& pings() { return pings_; }
 
  private:
   // Waits while a promise is being stored, so that it takes effect atomically.
@@ -58,6 +60,7 @@ class Introductions {
   Whereabouts whereabouts_;
   std::string promised_list_;
   const Hooks hooks_;
+  RecentPings pings_;
 };
 
 }  // namespace andyx::server

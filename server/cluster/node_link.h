@@ -40,6 +40,7 @@ class NodeLink final : public link::RequestLink {
 
   NodeId node() const { return pin_.node; }
   const NodeHello& peer() const { return peer_; }  // while it is up
+  std::uint32_t retransmissions() const { return up() ? connection().retransmissions() : 0; }
 
   // Another address, or a newer incarnation: connects to it without waiting for the back-off. What
   // was connected to another address, or does not fit the pin, is closed first.

@@ -32,6 +32,10 @@ class Links final : public NodeLinks, public NodeLink::Owner {
     if (found == guests_.end() || !found->second.link->up()) return std::nullopt;
     return found->second.link->peer();
   }
+  std::uint32_t retransmissions(NodeId node) const override {
+    const auto found = links_.find(node);
+    return found == links_.end() ? 0 : found->second->retransmissions();
+  }
 
  private:
   struct Guest {

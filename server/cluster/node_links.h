@@ -105,6 +105,8 @@ class NodeLinks {
   virtual bool tell(NodeId to, const Fill& fill) = 0;
   // Returns nothing unless a link that call() has opened to this address is up.
   virtual std::optional<NodeHello> hello_at(const net::Address&) const { return std::nullopt; }
+  // Counts the packets that the present connection to the node has sent again.
+  virtual std::uint32_t retransmissions(NodeId node) const = 0;
 };
 
 }  // namespace andyx::server

@@ -78,7 +78,8 @@ std::vector<PeerObservation> PeerWatch::observations() const {
                    .has_responded = peer.has_responded,
                    .silent_ms = reported_ms(silent_ms),
                    .delay_ms = std::max(std::ranges::max(peer.delays_ms), reported_ms(overdue_ms)),
-                   .connect_error = peer.connect_error});
+                   .connect_error = peer.connect_error,
+                   .lost_pings = peer.loss.lost_pings(now_ms)});
   }
   return all;
 }
@@ -119,12 +120,33 @@ void PeerWatch::ping(NodeId node, Peer& peer) {
   peer.is_pinging = true;
   if (!peer.silent_since_ms) peer.silent_since_ms = sent_ms;
   links_->call(node, peer_ping(is_padded), timeout_.scale(kPeerPingTimeoutMs),
-               [this, alive = std::weak_ptr(alive_), node, incarnation = peer.incarnation,
-                sent_ms](const Result<NodeFrame>& response) {
+               [this, alive = std::weak_ptr(alive_), node, incarnation = peer.incarnation, sent_ms,
+                before = links_->retransmissions(node)](const Result<NodeFrame>& response) {
                  if (alive.expired()) return;
-                 if (Peer* known = find(node, incarnation))
-                   pinged(*known, sent_ms, response.has_value());
+                 Peer* const known = find(node, incarnation);
+                 if (known == nullptr) return;
+                 pinged(*known, sent_ms, response.has_value());
+                 if (!response || links_->retransmissions(node) <= before) return;
+                 // If the fault is here, the other links have it too.
+                 for (auto& [id, other] : peers_) {
+                   if (other.loss.begin()) measure_loss(id, other);
+                 }
                });
+}
+
+void PeerWatch::measure_loss(NodeId node, const Peer& peer) {
+  links_->call(
+      node, peer_ping(false), timeout_.scale(kPeerPingTimeoutMs),
+      [this, alive = std::weak_ptr(alive_), node, incarnation = peer.incarnation,
+       before = links_->retransmissions(node)](const Result<NodeFrame>& response) {
+        if (alive.expired()) return;
+        Peer* const known = find(node, incarnation);
+        if (known == nullptr) return;
+        if (!response)
+          known->loss.abandon(net::boottime_ms());
+        else if (known->loss.pinged(links_->retransmissions(node) > before, net::boottime_ms()))
+          measure_loss(node, *known);
+      });
 }
 
 void PeerWatch::pinged(Peer& peer, std::uint64_t sent_ms, bool has_responded) {

@@ -16,6 +16,7 @@
 
 #include "server/cluster/node_links.h"
 #include "server/core/cluster/failure_timeout.h"
+#include "server/core/cluster/loss_meter.h"
 #include "server/core/cluster/observations.h"
 
 namespace andyx::server {
@@ -51,6 +52,7 @@ class PeerWatch {
     std::uint64_t next_probe_ms = 0;
     std::uint32_t failed_probes = 0;
     std::string connect_error{};
+    LossMeter loss{};
   };
 
   void tick();
@@ -58,6 +60,7 @@ class PeerWatch {
   Peer* find(NodeId node, std::uint64_t incarnation);
   void ping(NodeId node, Peer& peer);
   void pinged(Peer& peer, std::uint64_t sent_ms, bool has_responded);
+  void measure_loss(NodeId node, const Peer& peer);
   void probe(NodeId node, const Peer& peer);
   void probed(Peer& peer, const Result<NodeFrame>& response);
 

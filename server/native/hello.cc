@@ -6,6 +6,7 @@
 #include "protocol/net/certified.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/cluster/clock_watch.h"
+#include "server/cluster/introductions.h"
 #include "server/native/client_connection.h"
 #include "server/native/handlers.h"
 
@@ -147,6 +148,11 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
 }
 
 void handle(Admitted<Action::kPing> admitted, const protocol::Ping& ping, Reply reply) {
+  if (Session& session = admitted.session(); session.is_node()) {
+    Introductions* const introductions = session.loop().node().introductions;
+    if (introductions != nullptr && session.image().find_node(session.node_id()))
+      introductions->pings().note(session.node_id(), net::boottime_ms());
+  }
   reply.body(protocol::Body::Pong, [&](flatbuffers::FlatBufferBuilder& builder) {
     return make_pong(builder, ping, admitted.session().node_id() != 0);
   });

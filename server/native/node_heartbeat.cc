@@ -40,8 +40,12 @@ std::optional<Observations> observations_of(const protocol::NodeHeartbeat& body)
     observations.peers.push_back(
         {peer->node_id(), peer->incarnation(), peer->has_responded(), peer->silent_ms(),
          peer->delay_ms(),
-         flatbuffers::GetString(peer->connect_error()).substr(0, kMaxConnectErrorBytes)});
+         flatbuffers::GetString(peer->connect_error()).substr(0, kMaxConnectErrorBytes),
+         peer->lost_pings()});
   }
+  if (const auto* voters = body.unconnected_voters();
+      voters != nullptr && voters->size() <= limits::kMaxRaftPeers)
+    observations.unconnected_voters.assign(voters->begin(), voters->end());
   return observations;
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -51,7 +52,10 @@ Problems problems_of(const Findings& findings) {
       if (const auto other = findings.find(observer);
           other != findings.end() && other->second.is_sick())
         continue;
-      add(problems::kLinkFailing, fmt::format("node {} cannot reach node {}", observer, node),
+      const bool is_raft = std::ranges::count(finding.lacks_raft_from, observer) > 0;
+      add(problems::kLinkFailing,
+          fmt::format("node {} cannot reach node {}{}", observer, node,
+                      is_raft ? " on its Raft port" : ""),
           {observer, node});
     }
   }

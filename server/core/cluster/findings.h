@@ -18,7 +18,8 @@ struct NodeFinding {
   bool is_in_effect = false;  // false if the verdict is only reported
   bool lacks_raft = false;    // The controller gets no response from its Raft peer.
   std::vector<NodeId> unreachable_from{};
-  std::string connect_error{};  // why most of its observers cannot open a new connection
+  std::vector<NodeId> lacks_raft_from{};  // those of them that lack only the Raft connection
+  std::string connect_error{};            // why most of its observers cannot open a new connection
 
   bool is_sick() const { return !evidence.empty(); }
   bool operator==(const NodeFinding&) const = default;

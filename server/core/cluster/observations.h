@@ -14,6 +14,8 @@ namespace andyx::server {
 inline constexpr std::size_t kMaxObservers = 4;
 inline constexpr std::size_t kMaxReportedPartitions = 1'024;  // in each list of a heartbeat
 inline constexpr std::size_t kMaxConnectErrorBytes = 400;
+// A link loses packets if that many pings of a series need a retransmission (loss_meter.h).
+inline constexpr std::uint32_t kPingsPerSeries = 200, kLossyPings = 4;
 
 struct PeerObservation {
   NodeId node = 0;
@@ -22,12 +24,14 @@ struct PeerObservation {
   std::uint32_t silent_ms = 0;  // since the oldest ping after its last response
   std::uint32_t delay_ms = 0;   // the longest recent ping time, above the link's minimum
   std::string connect_error{};  // empty unless several new connections in a row have failed
+  std::uint32_t lost_pings = 0;
 };
 
 struct Observations {
   std::uint32_t commit_ms = 0;  // the duration of the latest or running commit of its slowest disk
   bool has_recent_commit = false;
   std::vector<PeerObservation> peers{};
+  std::vector<NodeId> unconnected_voters{};  // those to which its Raft peer has no connection
 
   const PeerObservation* find(const NodeRecord& peer) const {
     const auto found = std::ranges::find(peers, peer.id, &PeerObservation::node);

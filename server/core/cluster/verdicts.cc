@@ -69,6 +69,11 @@ void Verdicts::heartbeat(NodeId node, std::optional<Observations> observations, 
   state.heard_ms = now_ms;
   state.has_reported = true;
   state.observations = std::move(observations);
+  const auto before = std::exchange(state.unconnected_since_ms, {});
+  if (state.observations) {
+    for (const NodeId voter : state.observations->unconnected_voters)
+      state.unconnected_since_ms[voter] = before.contains(voter) ? before.at(voter) : now_ms;
+  }
   // A start ends without waiting for the next sample.
   has_news_ = has_news_ || std::ranges::any_of(findings_, [](const auto& each) {
                 return each.second.verdict == NodeVerdict::kStarting && !each.second.is_sick();
@@ -150,11 +155,12 @@ NodeVerdict Verdicts::verdict_of(NodeId node) const {
 }
 
 // A link without responses is broken, and not slow. A single link could be slow at its other end.
-std::uint32_t Verdicts::best_delay_ms(std::vector<const PeerObservation*> links) const {
+std::uint32_t Verdicts::best_of(std::vector<const PeerObservation*> links,
+                                std::uint32_t PeerObservation::* measure) const {
   std::erase_if(links, [this](const PeerObservation* link) {
     return link->silent_ms >= timeout_.scale(kUnreachableMs);
   });
-  return links.size() < 2 ? 0 : std::ranges::min(links, {}, &PeerObservation::delay_ms)->delay_ms;
+  return links.size() < 2 ? 0 : std::ranges::min(links, {}, measure)->*measure;
 }
 
 Verdicts::Survey Verdicts::survey_of(const NodeRecord& node, std::int64_t now_ms) const {
@@ -179,7 +185,11 @@ Verdicts::Survey Verdicts::survey_of(const NodeRecord& node, std::int64_t now_ms
   if (state.observations) {
     for (const PeerObservation& peer : state.observations->peers) outgoing.push_back(&peer);
   }
-  survey.link_delay_ms = std::max(best_delay_ms(incoming), best_delay_ms(outgoing));
+  const auto in_worse_direction = [&](std::uint32_t PeerObservation::* measure) {
+    return std::max(best_of(incoming, measure), best_of(outgoing, measure));
+  };
+  survey.link_delay_ms = in_worse_direction(&PeerObservation::delay_ms);
+  survey.lost_pings = in_worse_direction(&PeerObservation::lost_pings);
   survey.do_most_fail = is_most(survey.failing.size(), survey.reporting);
   // A ping can succeed while fetches fail.
   for (const auto& [id, failed_ms] : state.fetches_failed_ms) {
@@ -196,7 +206,8 @@ Verdicts::Survey Verdicts::survey_of(const NodeRecord& node, std::int64_t now_ms
 // Returns the median of the nodes that have the same work, which are those that share its
 // partitions. They count with their last commit, however old it is. Otherwise, a node would be slow
 // merely because only it has work.
-std::optional<std::uint32_t> Verdicts::usual_delay_ms(const Image& image, NodeId node) const {
+std::optional<std::uint32_t> Verdicts::usual_of(const Image& image, NodeId node,
+                                                std::uint32_t State::* measure) const {
   constexpr std::size_t kSampledReplicas = 32;
   const ReplicaSet& replicas = image.loads.replicas_of(node);
   std::set<NodeId> peers;
@@ -205,15 +216,15 @@ std::optional<std::uint32_t> Verdicts::usual_delay_ms(const Image& image, NodeId
   peers.erase(node);
   if (peers.empty())
     std::ranges::copy(ring_->observers_of(node), std::inserter(peers, peers.end()));
-  std::vector<std::uint32_t> delays_ms;
+  std::vector<std::uint32_t> values;
   for (const NodeId id : peers) {
     const auto peer = states_.find(id);
     if (peer != states_.end() && peer->second.observations && image.find_node(id)->alive)
-      delays_ms.push_back(peer->second.delay_ms);
+      values.push_back(peer->second.*measure);
   }
-  if (delays_ms.empty()) return std::nullopt;
-  std::ranges::sort(delays_ms);
-  return delays_ms[delays_ms.size() / 2];
+  if (values.empty()) return std::nullopt;
+  std::ranges::sort(values);
+  return values[values.size() / 2];
 }
 
 void Verdicts::sample_speed(const Image& image, const NodeRecord& node, std::int64_t now_ms) {
@@ -224,22 +235,52 @@ void Verdicts::sample_speed(const Image& image, const NodeRecord& node, std::int
   const std::uint32_t link_ms = state.delay_ms - state.observations->commit_ms;
   const std::uint32_t commit_ms =
       state.observations->has_recent_commit ? state.observations->commit_ms : 0;
-  if (commit_ms + link_ms <= kSlowMs) return;
-  const auto usual_ms = usual_delay_ms(image, node.id);
-  if (!usual_ms || commit_ms + link_ms <= kSlowFactor * *usual_ms) return;
+  if (commit_ms + link_ms <= kSlowMs && state.lost_pings < kLossyPings) return;
+  const auto usual_ms = usual_of(image, node.id, &State::delay_ms);
+  if (!usual_ms) return;
+  const bool is_late = commit_ms + link_ms > std::max(kSlowMs, kSlowFactor * *usual_ms);
+  const bool is_lossy =
+      state.lost_pings >= kLossyPings &&
+      state.lost_pings > kSlowFactor * usual_of(image, node.id, &State::lost_pings).value_or(0);
+  if (!is_late && !is_lossy) return;
   state.slow_samples.set(0);
-  state.slow_commit_samples.set(0, commit_ms > kSlowMs && commit_ms >= link_ms);
+  state.slow_commit_samples.set(0, is_late && commit_ms > kSlowMs && commit_ms >= link_ms);
   const std::size_t needed =
       state.verdict == NodeVerdict::kSlow ? kStillSlowOfSamples : kSlowOfSamples;
   if (state.slow_samples.count() < needed &&
       state.slow_commit_samples.count() < kSlowCommitsOfSamples)
     return;
+  if (is_lossy) {
+    return note(
+        state, NodeVerdict::kSlow,
+        fmt::format(
+            "is slow: its network loses packets, and {} of {} pings needed a retransmission",
+            state.lost_pings, kPingsPerSeries),
+        now_ms);
+  }
   const std::string symptom =
       commit_ms >= link_ms ? fmt::format("its disk took {} ms for a commit", commit_ms)
                            : fmt::format("its responses took {} ms longer than usual", link_ms);
   note(state, NodeVerdict::kSlow,
        fmt::format("is slow: {}, whereas the delay of other nodes is {} ms", symptom, *usual_ms),
        now_ms);
+}
+
+// Two followers exchange no messages, but they need their connection if the controller stops. Both
+// must report that it is missing. The voter with the lower id opens it, so those are returned.
+std::vector<NodeId> Verdicts::broken_raft_links(NodeId node, std::int64_t now_ms) const {
+  const auto has_lacked = [&](NodeId from, NodeId to) {
+    const auto state = states_.find(from);
+    if (state == states_.end() || !is_steady(state->second, now_ms)) return false;
+    const auto since = state->second.unconnected_since_ms.find(to);
+    return since != state->second.unconnected_since_ms.end() &&
+           now_ms - since->second >= timeout_.scale(kUnreachableMs);
+  };
+  std::vector<NodeId> voters;
+  for (const auto& [voter, since_ms] : states_.at(node).unconnected_since_ms) {
+    if (voter < node && has_lacked(node, voter) && has_lacked(voter, node)) voters.push_back(voter);
+  }
+  return voters;
 }
 
 void Verdicts::check_reach(const NodeRecord& node, const std::map<NodeId, Survey>& surveys,
@@ -255,6 +296,11 @@ void Verdicts::check_reach(const NodeRecord& node, const std::map<NodeId, Survey
     for (const NodeId id : survey.not_connecting) {
       if (std::ranges::count(survey.failing, id) == 0) finding.unreachable_from.push_back(id);
     }
+  }
+  for (const NodeId voter : broken_raft_links(node.id, now_ms)) {
+    if (std::ranges::count(finding.unreachable_from, voter) > 0) continue;
+    finding.unreachable_from.push_back(voter);
+    finding.lacks_raft_from.push_back(voter);
   }
   finding.lacks_raft =
       state.raft_heard_ms && now_ms - *state.raft_heard_ms >= timeout_.scale(kUnreachableMs);
@@ -353,6 +399,7 @@ bool Verdicts::update(const Image& image, std::int64_t now_ms) {
     const Survey& survey = surveys[node.id] = survey_of(node, now_ms);
     State& state = states_.at(node.id);
     state.delay_ms = state.observations ? state.observations->commit_ms + survey.link_delay_ms : 0;
+    state.lost_pings = survey.lost_pings;
   }
   if (takes_sample) next_sample_ms_ = now_ms + timeout_.scale(kSampleMs);
   Findings findings;

@@ -64,9 +64,10 @@ class Verdicts {
     std::optional<Observations> observations{};
     std::optional<std::int64_t> raft_heard_ms{};  // empty unless it is a member of the group
     std::uint32_t raft_responses = 0;
-    std::map<NodeId, std::int64_t> fetches_failed_ms{};  // by observer
+    std::map<NodeId, std::int64_t> unconnected_since_ms{};  // by voter
+    std::map<NodeId, std::int64_t> fetches_failed_ms{};     // by observer
     std::size_t followers = 0;
-    std::uint32_t delay_ms = 0;
+    std::uint32_t delay_ms = 0, lost_pings = 0;
     std::bitset<kSlowSamples> slow_samples{}, slow_commit_samples{};
     std::vector<std::int64_t> interruptions_ms{};
     std::array<Evidence, kVerdictNames.size()> evidence{};  // by verdict
@@ -81,17 +82,20 @@ class Verdicts {
     bool do_most_fail = false;
     std::vector<NodeId> failing{}, not_connecting{};
     std::string connect_error{};
-    std::uint32_t link_delay_ms = 0;
+    std::uint32_t link_delay_ms = 0, lost_pings = 0;
   };
 
   bool is_fresh(const State& state, std::int64_t now_ms) const;
   bool is_steady(const State& state, std::int64_t now_ms) const;
-  std::uint32_t best_delay_ms(std::vector<const PeerObservation*> links) const;
+  std::uint32_t best_of(std::vector<const PeerObservation*> links,
+                        std::uint32_t PeerObservation::* measure) const;
   Survey survey_of(const NodeRecord& node, std::int64_t now_ms) const;
-  std::optional<std::uint32_t> usual_delay_ms(const Image& image, NodeId node) const;
+  std::optional<std::uint32_t> usual_of(const Image& image, NodeId node,
+                                        std::uint32_t State::* measure) const;
   void sample_speed(const Image& image, const NodeRecord& node, std::int64_t now_ms);
   void check_reach(const NodeRecord& node, const std::map<NodeId, Survey>& surveys,
                    NodeFinding& finding, std::int64_t now_ms);
+  std::vector<NodeId> broken_raft_links(NodeId node, std::int64_t now_ms) const;
   void conclude(const Image& image, const NodeRecord& node, NodeFinding& finding,
                 std::int64_t now_ms);
   bool has_room_for(const Image& image, const NodeRecord& node) const;

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "server/core/cluster/cluster_status.h"
+#include "server/core/cluster/loss_meter.h"
 #include "server/core/cluster/safe_to_stop.h"
 #include "tests/server/core/cluster/running_core.h"
 
@@ -279,6 +280,54 @@ TEST_CASE("a new controller keeps the verdicts of the previous one") {
   running.core.lead(running.now);
   running.run(60'000);
   CHECK(running.count("node 3 is healthy") == 0);
+}
+
+TEST_CASE("a node that loses packets on all of its links is slow, unless all nodes do") {
+  ObservedCluster running;
+  running.link(1, 3).lost_pings = running.link(3, 1).lost_pings = 10;
+  running.run(30'000);
+  CHECK(running.codes().empty());
+  running.link(2, 3).lost_pings = running.link(3, 2).lost_pings = 10;
+  SUBCASE("one node") {
+    running.run(6'000);
+    CHECK(running.codes().empty());
+    running.run(6'000);
+    CHECK(running.verdict(3) == NodeVerdict::kSlow);
+    CHECK(running.codes() == Codes{"node_slow"});
+  }
+  SUBCASE("all nodes") {
+    running.link(1, 2).lost_pings = running.link(2, 1).lost_pings = 5;
+    running.run(30'000);
+    CHECK(running.codes().empty());
+  }
+}
+
+TEST_CASE("a link is measured for as long as it loses packets") {
+  LossMeter meter;
+  REQUIRE(meter.begin());
+  CHECK_FALSE(meter.begin());
+  for (std::uint32_t i = 0; i < kPingsPerSeries; ++i) REQUIRE(meter.pinged(i % 20 == 0, 1'000));
+  CHECK(meter.lost_pings(2'000) == 10);
+  CHECK(meter.lost_pings(6'000) == 0);
+  for (std::uint32_t i = 1; i < kPingsPerSeries; ++i) REQUIRE(meter.pinged(i == 1, 2'000));
+  CHECK_FALSE(meter.pinged(false, 2'000));
+  CHECK(meter.lost_pings(2'000) == 1);
+}
+
+TEST_CASE("the controller is not safe to stop while its followers have no Raft connection") {
+  ObservedCluster running;
+  running.health[2].observations->unconnected_voters = {3};
+  running.run(5'000);
+  CHECK(running.codes().empty());
+  running.health[3].observations->unconnected_voters = {2};
+  running.run(3'000);
+  CHECK(running.codes() == Codes{"link_failing"});
+  CHECK(running.mains(3) == 2);
+  CHECK_FALSE(running.is_safe_to_stop(1));
+  CHECK(running.is_safe_to_stop(3));
+  running.health[3].observations->unconnected_voters = {};
+  running.run(600);
+  CHECK(running.is_safe_to_stop(1));
 }
 
 TEST_CASE("a node that accepts no new connection is reported, but not demoted") {
