@@ -169,7 +169,7 @@ std::optional<Stored> stored_in(const client::TopicInfo& topic) {
   Stored stored;
   for (const client::PartitionInfo& p : topic.partitions) {
     if (!p.note.empty()) return std::nullopt;
-    stored.messages += p.committed_offset - p.start_offset;
+    stored.messages += p.committed_offset - p.start_offset - p.skipped_offsets;
     stored.bytes += p.bytes;
     stored.tiered_bytes += tiered_bytes(p);
   }
@@ -204,19 +204,20 @@ std::string topic_table(const client::TopicInfo& topic, bool wide) {
   tools::Table table(std::move(columns), wide);
   for (const client::PartitionInfo& p : topic.partitions) {
     const auto known = [&p](const std::string& text) { return p.note.empty() ? text : "?"; };
-    std::vector<std::string> row{number(p.partition),
-                                 number(p.main),
-                                 number(p.main_epoch),
-                                 number_list(p.replicas),
-                                 number_list(p.in_sync),
-                                 number(p.min_in_sync),
-                                 list_or_none(p.eligible),
-                                 list_or_none(p.observers),
-                                 known(number(p.start_offset)),
-                                 known(number(p.committed_offset)),
-                                 durable_text(p),
-                                 known(number(p.committed_offset - p.start_offset)),
-                                 known(size_text(p.bytes, tiered_bytes(p)))};
+    std::vector<std::string> row{
+        number(p.partition),
+        number(p.main),
+        number(p.main_epoch),
+        number_list(p.replicas),
+        number_list(p.in_sync),
+        number(p.min_in_sync),
+        list_or_none(p.eligible),
+        list_or_none(p.observers),
+        known(number(p.start_offset)),
+        known(number(p.committed_offset)),
+        durable_text(p),
+        known(number(p.committed_offset - p.start_offset - p.skipped_offsets)),
+        known(size_text(p.bytes, tiered_bytes(p)))};
     if (is_indexed) row.push_back(p.indexed_offset ? number(*p.indexed_offset) : "?");
     table.add(std::move(row));
   }
@@ -258,6 +259,7 @@ Json topic_json(const client::TopicInfo& topic) {
                                       {"uploaded_offset", p.uploaded_offset},
                                       {"remote_bytes", p.remote_bytes}});
     if (p.indexed_offset) json["partitions"].back()["indexed_offset"] = *p.indexed_offset;
+    if (p.skipped_offsets > 0) json["partitions"].back()["skipped_offsets"] = p.skipped_offsets;
     if (!p.mirror.empty()) json["partitions"].back()["mirror"] = p.mirror;
   }
   return json;

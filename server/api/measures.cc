@@ -104,7 +104,7 @@ class Look {
                  committed = partition.core().committed_offset();
     if (record.in_sync.size() + record.observers.size() < record.replicas.size())
       ++topic.under_replicated;
-    topic.stored_messages += committed - start;
+    topic.stored_messages += partition.reader().stored_messages();
     topic.stored_bytes += partition.stored_bytes();
     topic.remote_bytes += partition.tier().remote_bytes();
     topic.tiered_bytes += partition.tier().tiered_bytes();

@@ -16,7 +16,8 @@ PartitionDescription read_partition_info(const protocol::PartitionInfo& info) {
                            .remote_offsets = info.remote_offsets(),
                            .uploaded_offset = info.uploaded_offset(),
                            .remote_bytes = info.remote_bytes(),
-                           .indexed_offset = info.indexed_offset()};
+                           .indexed_offset = info.indexed_offset(),
+                           .skipped_offsets = info.skipped_offsets()};
   if (const auto* reader = info.held_back_by()) out.held_back_by = reader->str();
   out.mirror = flatbuffers::GetString(info.mirror());
   if (const auto* holds = info.holds()) {

@@ -25,8 +25,9 @@ namespace {
 PartitionDescription describe(Partition& partition) {
   const LostMessages& lost = partition.lost_messages();
   const auto mirror = mirror_health(partition);
-  return {partition.core().start_offset(),
-          partition.core().committed_offset(),
+  const Offset start = partition.core().start_offset(), end = partition.core().committed_offset();
+  return {start,
+          end,
           partition.stored_bytes(),
           {},
           partition.replica_offsets(),
@@ -42,7 +43,8 @@ PartitionDescription describe(Partition& partition) {
               ? static_cast<std::int64_t>(partition.keys().indexer().indexed_offset())
               : -1,
           list_holds(partition),
-          mirror ? mirror->text() : ""};
+          mirror ? mirror->text() : "",
+          end - std::min(start, end) - partition.reader().stored_messages()};
 }
 
 std::shared_ptr<TopicDescription> empty_description(const std::shared_ptr<const Topic>& topic) {

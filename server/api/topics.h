@@ -35,6 +35,7 @@ struct PartitionDescription {
   std::int64_t indexed_offset = -1;  // -1: the topic has no key index
   std::vector<std::string> holds{};
   std::string mirror{};
+  std::uint64_t skipped_offsets = 0;
 };
 
 struct TopicDescription {

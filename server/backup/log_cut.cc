@@ -28,6 +28,7 @@ LogCut record_positions(Partition& partition) {
   cut.positions = {.due_removed = partition.due_index().removed_to(),
                    .changes = partition.cursor_log().states(),
                    .expired_dead_letters = partition.cursor_log().expired_dead_letters()};
+  if (!partition.reader().skipped().empty()) cut.positions.skipped = partition.reader().skipped();
   // The messages of the group topic are positions too.
   if (topic.internal()) record_end(partition, cut);
   return cut;

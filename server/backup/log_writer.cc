@@ -273,8 +273,8 @@ Status LogWriter::write_cancellations() {
     auto record = decode_cursor_record(as_byte_span(bytes));
     ANDYX_TRY(record);
     std::erase_if(record->changes, [](const auto& each) { return each.cancelled_blocks.empty(); });
-    if (record->changes.empty()) continue;
-    const auto kept = encode_cursor_record(record->changes);
+    if (record->changes.empty() && !record->skipped) continue;
+    const auto kept = encode_cursor_record(record->changes, {}, 0, {}, {}, {}, record->skipped);
     write(internal_log(id_), make_record_batch(as_text(kept), 1, offset++, time_us_));
   }
   return {};

@@ -40,6 +40,7 @@ Made<protocol::TopicInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
         partition.add_holds(holds[index]);
         partition.add_mirror(mirrors[index]);
         partition.add_lost(one.lost);
+        partition.add_skipped_offsets(one.skipped_offsets);
         partition.add_remote_offsets(one.remote_offsets);
         partition.add_uploaded_offset(one.uploaded_offset);
         partition.add_remote_bytes(one.remote_bytes);

@@ -82,6 +82,24 @@ def test_the_skipped_offsets_do_not_use_up_a_size_limit(start_node: StartNode, t
     assert node.partitions("locks")[0]["bytes"] < 20_000
 
 
+def test_the_skipped_offsets_are_not_counted_as_messages(start_node: StartNode, tmp_path: Path) -> None:
+    store = Store(tmp_path)
+    node = start_node(*store.options)
+    node.create_topic("locks", 1, *INDEXED)
+    node.cli("subscription", "create", "locks", "audit", "--from", "earliest")
+    node.cli("key", "put", "locks", "other", "kept")
+    for messages in 2, 3:  # The second backup contains the first gap.
+        restore(node, *store.options, "--take-over", "--backup", back_up(node))
+        token = put(node, "new")
+        node.restart()
+        assert node.partitions("locks")[0]["skipped_offsets"] == token + 1 - messages > 1000
+        assert node.cli_json("subscription", "describe", "locks", "audit")["partitions"][0]["lag_messages"] == messages
+        assert f'andyx_topic_stored_messages{{topic="default/default/default/locks"}} {messages}\n' in node.http("GET", "/metrics")
+    node.cli("retention", "set", "locks", "--hard", "1s", "--yes")
+    wait_for(lambda: node.partitions("locks")[0]["start_offset"] > token, "the expiry")
+    assert node.cli_json("subscription", "describe", "locks", "audit")["partitions"][0]["expired"] == 3
+
+
 def test_tokens_rise_in_a_restored_topic(start_node: StartNode, tmp_path: Path) -> None:
     node = start_node(*Store(tmp_path).options)
     create_locks(node)

@@ -134,7 +134,8 @@ PartitionInfo topic_partition(const protocol::PartitionInfo& in) {
                                 ? std::nullopt
                                 : std::optional(static_cast<Offset>(in.indexed_offset())),
           .holds = values(in.holds(), [](const flatbuffers::String& hold) { return hold.str(); }),
-          .mirror = text(in.mirror())};
+          .mirror = text(in.mirror()),
+          .skipped_offsets = in.skipped_offsets()};
 }
 
 ConsumerInfo attached_consumer(const protocol::ConsumerInfo& in) {

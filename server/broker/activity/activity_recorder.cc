@@ -149,11 +149,12 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
     // Retention also advances the position, but only up to the start of the log.
     if (const Offset from = std::max(before.oldest, start);
         before.has_committed && now.has_committed && from < now.oldest) {
-      const auto messages = static_cast<float>(now.oldest - from);
+      const SkippedOffsets& skipped = partition.reader().skipped();
+      const auto messages = static_cast<float>(skipped.others_in(from, now.oldest));
       const float average_bytes =
           static_cast<float>(partition.stored_bytes() +
                              partition.location().source().remote().estimate_bytes_from(start)) /
-          static_cast<float>(end - start);
+          static_cast<float>(std::max<std::uint64_t>(skipped.others_in(start, end), 1));
       readers_[{partition.topic_id(), reader}].add(
           {.messages_out = messages, .bytes_out = messages * average_bytes});
     }

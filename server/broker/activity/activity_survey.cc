@@ -37,7 +37,7 @@ void survey_partition(Partition& partition, const GroupsByTopic& groups, StatesB
   };
   const Offset start = partition.core().start_offset();
   const Offset end = std::max(start, partition.core().committed_offset());
-  topic.messages += end - start;
+  topic.messages += partition.reader().stored_messages();
   topic.bytes += partition.stored_bytes();
   topic.tiered_bytes += partition.tier().tiered_bytes();
   if (is_dead_letter_topic(partition.topic_name()) && start < end)

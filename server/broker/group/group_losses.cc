@@ -12,8 +12,8 @@ namespace andyx::server {
 // missing offset is usually the marker of a transaction.
 std::uint64_t expired_for_group(PartitionLog& partition, const GroupOnTopic& group) {
   const Offset start = partition.core().start_offset();
-  const std::uint64_t missing =
-      start - std::min(start, group.offset_of(partition.index()).value_or(start));
+  const std::uint64_t missing = partition.reader().skipped().others_in(
+      group.offset_of(partition.index()).value_or(start), start);
   const auto& counts = partition.loop().topic_counters().of(partition.topic_id()).expired_by_group;
   std::uint64_t counted = 0;
   if (const auto found = counts.find(group.name);
@@ -57,7 +57,9 @@ void GroupLosses::count(const Deletion& deletion, const GroupsByTopic& groups) {
     const Offset next = group->offset_of(partition_.index()).value_or(deletion.to);
     // Most consumers commit the offset of the marker that follows their last message.
     if (next + (deletion.has_markers ? 1 : 0) >= deletion.to) continue;
-    const std::uint64_t lost = deletion.to - std::max(next, deletion.from);
+    const std::uint64_t lost =
+        partition_.reader().skipped().others_in(std::max(next, deletion.from), deletion.to);
+    if (lost == 0) continue;
     counts[group->name][partition_.index()] += lost;
     loop.node().expired.add(lost);
   }

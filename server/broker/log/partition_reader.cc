@@ -51,6 +51,18 @@ bool PartitionReader::has_transactions() const {
   return met_transaction_ || !core_.producers().transactions().empty() || partition_.is_mirrored();
 }
 
+HiddenOffsets& PartitionReader::hidden() {
+  const Offset start = core_.start_offset();
+  for (const OffsetRange& range : skipped_.below(core_.committed_offset())) {
+    if (range.last >= start) hidden_.scanned(std::max(range.first, start), range.last + 1, true);
+  }
+  return hidden_;
+}
+
+std::uint64_t PartitionReader::stored_messages() const {
+  return skipped_.others_in(core_.start_offset(), core_.committed_offset());
+}
+
 void PartitionReader::committed_moved() {
   watches_.notify();
   client_reads_.stable_offset_moved();

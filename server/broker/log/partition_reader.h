@@ -27,6 +27,7 @@
 #include "server/broker/log/tiered_reads.h"
 #include "server/broker/source/log_source.h"
 #include "server/core/partition/hidden_offsets.h"
+#include "server/core/partition/skipped_offsets.h"
 #include "server/core/partition/tail_cache.h"
 #include "server/core/partition/traffic_meter.h"
 
@@ -101,7 +102,12 @@ class PartitionReader {
   // Returns false unless the partition knows a transactional producer, or has read a batch of one.
   // A mirrored partition counts too, because it has gaps where its source had transactions.
   bool has_transactions() const;
-  HiddenOffsets& hidden() { return hidden_; }
+  // Includes the skipped offsets that are committed.
+  HiddenOffsets& hidden();
+  // Only a main that serves knows them. Its internal log stores them.
+  SkippedOffsets& skipped() { return skipped_; }
+  // Counts the committed offsets that were not skipped.
+  std::uint64_t stored_messages() const;
   Offset stable_offset() const;
 
   // ---- Batches as they are stored, including lost ones, from the one that holds `offset`. The
@@ -197,6 +203,7 @@ class PartitionReader {
   ReadAhead read_ahead_{loop_, *this};
   TieredReads tiered_{partition_, *this};
   HiddenOffsets hidden_;
+  SkippedOffsets skipped_;
   LargeBatch large_batch_;
   bool met_transaction_ = false;
   CommitWatches watches_;

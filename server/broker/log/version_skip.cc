@@ -38,8 +38,8 @@ Status VersionSkip::append_gaps(PartitionLog& partition, PartitionCore& core) {
   const Offset first = core.end_offset();
   if (first >= end_ || !partition.messages().may_append(kAcks)) return {};
   while (core.end_offset() < end_) {
-    const Offset to = std::min(end_, core.end_offset() + batch::kMaxGapOffsets);
-    SharedBytes gap = batch::make_gap(core.end_offset(), to, 0, 0);
+    const Offset from = core.end_offset(), to = std::min(end_, from + batch::kMaxGapOffsets);
+    SharedBytes gap = batch::make_gap(from, to, 0, 0);
     const batch::Header header = *batch::read_header(gap.span());
     ANDYX_TRY(partition.messages().may_append(kAcks));
     const auto produced =
@@ -48,7 +48,9 @@ Status VersionSkip::append_gaps(PartitionLog& partition, PartitionCore& core) {
     partition.append(*produced, header, std::move(gap), kAcks, 0);
     if (core.end_offset() != to)
       return fail(ErrorCode::kDiskFull, partition.describe() + ": storage rejected a write");
+    partition.reader().skipped().add(from, to);
   }
+  partition.prove_by_record([](const Status&) {});  // If it fails, the next record has the gaps.
   log::info("skipped the offsets that lost messages may have had as versions of keys",
             {{"partition", partition.describe()}, {"from", first}, {"to", end_}});
   return {};

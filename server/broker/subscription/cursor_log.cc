@@ -125,6 +125,7 @@ Result<CursorLog::Content> CursorLog::read(storage::StorageShard& shard, Partiti
         std::max(content.expired_dead_letters, record->expired_dead_letters);
     content.log_start = std::max(content.log_start, record->log_start);
     if (record->note.version != 0) content.note = std::move(record->note);
+    if (record->skipped) content.skipped = std::move(*record->skipped);
     changes.insert(changes.end(), std::make_move_iterator(record->changes.begin()),
                    std::make_move_iterator(record->changes.end()));
     return true;
@@ -132,6 +133,19 @@ Result<CursorLog::Content> CursorLog::read(storage::StorageShard& shard, Partiti
   const LogSource source(shard, internal_log(id));
   ANDYX_TRY(source.scan({.from = from, .to = state.end_offset, .on_lost = skip}, add));
   return content;
+}
+
+CursorLog::Content CursorLog::take_content() {
+  expired_dead_letters_ = content_->expired_dead_letters;
+  log_start_ = content_->log_start;
+  note_ = committed_note_ = content_->note;
+  loaded_bytes_ = content_->bytes;
+  SkippedOffsets& skipped = partition_.reader().skipped();
+  skipped = committed_skipped_ = content_->skipped;
+  // A failover or a restore can keep the record of gaps that it has discarded.
+  skipped.cut(partition_.core().end_offset());
+  if (skipped != committed_skipped_) write_soon();
+  return *std::exchange(content_, std::nullopt);
 }
 
 void CursorLog::load() {
@@ -430,7 +444,11 @@ void CursorLog::write_round() {
   gather(round);
   const bool with_snapshot = wants_snapshot(round);
   if (with_snapshot || note_.version != committed_note_.version) round.note = note_;
-  const bool record_due = std::exchange(record_due_, false) || round.note.version != 0;
+  if (const SkippedOffsets& skipped = partition_.reader().skipped();
+      skipped != committed_skipped_ || (with_snapshot && !skipped.empty()))
+    round.skipped = skipped;
+  const bool record_due =
+      std::exchange(record_due_, false) || round.note.version != 0 || round.skipped;
   if (round.changes.empty() && !with_snapshot && !record_due) {
     for (auto& confirmed : round.confirmed) confirmed({});
     return;
@@ -485,7 +503,7 @@ void CursorLog::add_record(std::span<const CursorChange> changes, protocol::Acks
   const TimeUs now_us = net::wall_time_us();
   told_due_ = partition_.due_index().removed_to();
   const auto payload = encode_cursor_record(changes, told_due_, snapshot, expired_dead_letters_,
-                                            log_start_, round_->note);
+                                            log_start_, round_->note, round_->skipped);
   batch::BatchBuilder builder;
   const auto added =
       builder.add({.payload = {reinterpret_cast<const char*>(payload.data()), payload.size()},
@@ -561,6 +579,7 @@ void CursorLog::finish(ErrorCode error) {
   if (error == ErrorCode::kOk) {
     bytes_since_snapshot_ += round.bytes;
     if (round.note.version != 0) committed_note_ = std::move(round.note);
+    if (round.skipped) committed_skipped_ = std::move(*round.skipped);
     if (PartitionOutputs* outputs = partition_.outputs_if_used();
         outputs != nullptr && has_outputs(round.changes))
       outputs->committed();

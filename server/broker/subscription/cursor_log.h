@@ -47,6 +47,7 @@ class CursorLog final : private ReplicatedLog::Owner {
     ExpiredDeadLetters expired_dead_letters{};
     RecordedLogStart log_start{};
     MirrorNote note{};
+    SkippedOffsets skipped{};
     std::size_t bytes = 0;  // of the records
   };
   // What it says. Any thread, blocks.
@@ -56,13 +57,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   // it is on the disk; then Partition::cursors_loaded().
   void load();
   bool loaded() const { return content_.has_value(); }
-  Content take_content() {
-    expired_dead_letters_ = content_->expired_dead_letters;
-    log_start_ = content_->log_start;
-    note_ = committed_note_ = content_->note;
-    loaded_bytes_ = content_->bytes;
-    return *std::exchange(content_, std::nullopt);
-  }
+  Content take_content();
 
   // What the last record below `committed` says of rows of the due index that are needed no more.
   // Any thread, blocks.
@@ -137,6 +132,7 @@ class CursorLog final : private ReplicatedLog::Owner {
     std::uint64_t began_ms = 0;
     bool stalled = false;  // see watch_round()
     MirrorNote note;
+    std::optional<SkippedOffsets> skipped;
   };
 
   bool waits_for_healing(const Content& content);
@@ -215,6 +211,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   RecordedLogStart log_start_;
   Offset keys_start_ = 0;
   MirrorNote note_, committed_note_;
+  SkippedOffsets committed_skipped_;  // Rounds carry the partition's until they are the same.
 };
 
 }  // namespace andyx::server

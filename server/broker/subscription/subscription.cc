@@ -373,6 +373,8 @@ void Subscription::lose(Offset first, Offset last) {
 
 void Subscription::log_start_advanced(Offset start, bool asked) {
   if (!started_) return;
+  for (const OffsetRange& range : partition_.reader().skipped().below(start))
+    core().acknowledge(range);
   core().log_start_advanced(start);
   purged_ = asked;
   report_expired("retention deleted messages that a subscription had not acknowledged",

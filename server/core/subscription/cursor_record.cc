@@ -201,7 +201,8 @@ std::size_t change_bytes(const CursorChange& change) {
 std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> changes,
                                                DueKey due_removed, Offset covered,
                                                ExpiredDeadLetters expired,
-                                               RecordedLogStart log_start, const MirrorNote& note) {
+                                               RecordedLogStart log_start, const MirrorNote& note,
+                                               const std::optional<SkippedOffsets>& skipped) {
   std::size_t bytes = kChangeOverheadBytes;
   for (const CursorChange& change : changes) bytes += change_bytes(change);
   flatbuffers::FlatBufferBuilder builder(bytes);
@@ -239,11 +240,14 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
         change.replay_end, removed_ranges, change.has_ttl));
   }
   const auto note_bytes = note.version == 0 ? 0 : builder.CreateString(note.bytes);
+  auto skipped_ranges = skipped ? write_ranges(builder, skipped->below(kNoOffset)) : 0;
+  if (skipped && skipped->empty())  // An absent list means that nothing has changed.
+    skipped_ranges = builder.CreateVectorOfStructs(std::vector<wire::AnsweredRange>{});
   const wire::DueKey removed(due_removed.at_us, due_removed.offset);
   builder.Finish(wire::CreateCursorRecord(
       builder, kVersion, covered, builder.CreateVector(tables),
       due_removed == DueKey{} ? nullptr : &removed, expired.count, expired.end, log_start.offset,
-      log_start.epoch, note.version, note_bytes, log_start.keys_start));
+      log_start.epoch, note.version, note_bytes, log_start.keys_start, skipped_ranges));
   return {builder.GetBufferPointer(), builder.GetBufferPointer() + builder.GetSize()};
 }
 
@@ -263,6 +267,13 @@ Result<CursorRecord> decode_cursor_record(ByteSpan bytes) {
                                   record->expired_dead_letters_end()};
   decoded.log_start = {record->log_start_epoch(), record->log_start(), record->keys_start()};
   decoded.note = {record->note_version(), flatbuffers::GetString(record->note())};
+  if (record->skipped_offsets() != nullptr) {
+    std::vector<OffsetRange> ranges;
+    read_ranges(record->skipped_offsets(), ranges);
+    if (!well_formed(ranges, true)) return corrupt("its skipped offsets are out of order");
+    decoded.skipped.emplace();
+    for (const OffsetRange& range : ranges) decoded.skipped->add(range.first, range.last + 1);
+  }
   decoded.changes.reserve(record->changes()->size());
   for (const wire::CursorChange* from : *record->changes()) {
     auto change = read_change(*from);

@@ -4,6 +4,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -13,6 +14,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
 #include "server/core/base/due_key.h"
+#include "server/core/partition/skipped_offsets.h"
 #include "server/core/subscription/cancelled_set.h"
 #include "server/core/subscription/offset_set.h"
 #include "server/core/subscription/output_batch.h"
@@ -120,7 +122,8 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
                                                DueKey due_removed = {}, Offset covered = 0,
                                                ExpiredDeadLetters expired = {},
                                                RecordedLogStart log_start = {},
-                                               const MirrorNote& note = {});
+                                               const MirrorNote& note = {},
+                                               const std::optional<SkippedOffsets>& skipped = {});
 std::size_t change_bytes(const CursorChange& change);  // upper bound of its share of a record
 
 struct CursorRecord {
@@ -130,6 +133,7 @@ struct CursorRecord {
   ExpiredDeadLetters expired_dead_letters{};
   RecordedLogStart log_start{};
   MirrorNote note{};
+  std::optional<SkippedOffsets> skipped{};
 };
 Result<CursorRecord> decode_cursor_record(ByteSpan bytes);  // kCorrupt
 

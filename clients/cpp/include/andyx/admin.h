@@ -52,6 +52,8 @@ struct PartitionInfo {
   // What holds back retention, compaction, tiering, erasure or delivery. The wording can change.
   std::vector<std::string> holds{};
   std::string mirror{};  // the state of a copy from Kafka, if it is one. The wording can change.
+  // The offsets from `start_offset` on that were skipped to keep the versions of keys unique.
+  std::uint64_t skipped_offsets = 0;
 };
 
 // See docs/operate/disks.md. Without `accept_data_loss`, the last three actions only list what they

@@ -441,8 +441,20 @@ func (rcv *PartitionInfo) Mirror() []byte {
 	return nil
 }
 
+func (rcv *PartitionInfo) SkippedOffsets() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(58))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *PartitionInfo) MutateSkippedOffsets(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(58, n)
+}
+
 func PartitionInfoStart(builder *flatbuffers.Builder) {
-	builder.StartObject(27)
+	builder.StartObject(28)
 }
 func PartitionInfoAddPartition(builder *flatbuffers.Builder, partition uint32) {
 	builder.PrependUint32Slot(0, partition, 0)
@@ -548,6 +560,9 @@ func PartitionInfoStartHoldsVector(builder *flatbuffers.Builder, numElems int) f
 }
 func PartitionInfoAddMirror(builder *flatbuffers.Builder, mirror flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(26, flatbuffers.UOffsetT(mirror), 0)
+}
+func PartitionInfoAddSkippedOffsets(builder *flatbuffers.Builder, skippedOffsets uint64) {
+	builder.PrependUint64Slot(27, skippedOffsets, 0)
 }
 func PartitionInfoEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

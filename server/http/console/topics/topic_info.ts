@@ -15,6 +15,7 @@ export interface Partition {
   discarded: number;
   expired_dead_letters: number;
   local_start_offset: number;
+  skipped_offsets?: number;
   uploaded_offset: number;
   remote_bytes: number;
   // It is missing if the topic has no key index.

@@ -363,7 +363,14 @@ class PartitionInfo(object):
             return self._tab.String(o + self._tab.Pos)
         return None
 
-def PartitionInfoStart(builder): builder.StartObject(27)
+    # PartitionInfo
+    def SkippedOffsets(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(58))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
+        return 0
+
+def PartitionInfoStart(builder): builder.StartObject(28)
 def Start(builder):
     return PartitionInfoStart(builder)
 def PartitionInfoAddPartition(builder, partition): builder.PrependUint32Slot(0, partition, 0)
@@ -471,6 +478,9 @@ def StartHoldsVector(builder, numElems):
 def PartitionInfoAddMirror(builder, mirror): builder.PrependUOffsetTRelativeSlot(26, flatbuffers.number_types.UOffsetTFlags.py_type(mirror), 0)
 def AddMirror(builder, mirror):
     return PartitionInfoAddMirror(builder, mirror)
+def PartitionInfoAddSkippedOffsets(builder, skippedOffsets): builder.PrependUint64Slot(27, skippedOffsets, 0)
+def AddSkippedOffsets(builder, skippedOffsets):
+    return PartitionInfoAddSkippedOffsets(builder, skippedOffsets)
 def PartitionInfoEnd(builder): return builder.EndObject()
 def End(builder):
     return PartitionInfoEnd(builder)
