@@ -219,15 +219,18 @@ std::string Cluster::find_replica_on(const Machine& node, const Disk& disk,
 
 void Cluster::await(std::string_view rule, const std::function<std::string()>& obstacle) const {
   const Time began = now();
-  const auto awaits_dead_node = [this](const Machine* member) {
-    return member->node() != nullptr &&
-           std::ranges::count(member->node()->problems->list(), "replica_awaited",
-                              &server::Problem::code) > 0 &&
-           std::ranges::count(members_, nullptr, &Machine::node) > 0;
+  const auto is_listed = [this](std::string_view code) {
+    return std::ranges::any_of(members_, [code](const Machine* member) {
+      return member->node() != nullptr &&
+             std::ranges::count(member->node()->problems->list(), code, &server::Problem::code) > 0;
+    });
   };
   Time limit = 60 * kSecond;
   for (std::string why = obstacle(); !why.empty(); why = obstacle()) {
-    if (std::ranges::any_of(members_, awaits_dead_node)) limit = std::max(limit, 120 * kSecond);
+    if (is_listed("replica_awaited") && std::ranges::count(members_, nullptr, &Machine::node) > 0)
+      limit = std::max(limit, 120 * kSecond);
+    // This problem lasts for a minute after the last failed read.
+    if (is_listed("reader_stuck")) limit = std::max(limit, 75 * kSecond);
     for (const server::NodeRecord& node : image_->nodes) {
       if (node.verdict > server::NodeVerdict::kStarting) limit = 360 * kSecond;
     }
