@@ -79,7 +79,9 @@ function Summary({ topic, info }: LoadedProps) {
     const latest = history?.series[name].at(-1);
     return typeof latest === "number" ? perSecond(latest) : "–";
   };
-  const messages = count(sum(info.partitions, (each) => each.committed_offset - each.start_offset - (each.skipped_offsets ?? 0)));
+  const messages = count(
+    sum(info.partitions, (each) => each.committed_offset - each.start_offset - (each.skipped_offsets ?? 0)),
+  );
   const local = sum(info.partitions, (partition) => partition.bytes);
   const unavailable = info.partitions.filter((partition) => partition.note).length;
   return (
