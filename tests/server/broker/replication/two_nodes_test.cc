@@ -385,7 +385,7 @@ TEST_CASE_FIXTURE(TwoNodes,
 }
 
 TEST_CASE("a deletion while commits stall keeps the sequences of the producers") {
-  ScriptedCluster cluster(2, Copies{{1, 2}});
+  ScriptedCluster cluster(2, Copies{.replicas = {1, 2}, .min_in_sync = 2});
   REQUIRE(cluster.until_serving(1));
   for (std::uint64_t sequence = 0; sequence < 3; ++sequence) REQUIRE(cluster.produce(1, sequence));
   cluster.cut(1, 2);
