@@ -328,9 +328,11 @@ TEST_CASE("a missing watermark, segment or CURRENT is not taken for an empty dir
 }
 
 TEST_CASE("rows that are damaged in both copies cost what they say, and nobody else anything") {
-  const Killed shard(in_both_layouts());
+  const bool is_sorted = in_both_layouts();
+  const Killed shard(is_sorted);
   const auto tables = live_tables(shard.fresh() + "/db");
   REQUIRE(tables.size() >= 5);
+  Offset lost_in_all = 0;
   std::map<Outcome, int> outcomes;
   for (const std::string& name : tables) {
     const std::string work = shard.fresh();
@@ -343,7 +345,11 @@ TEST_CASE("rows that are damaged in both copies cost what they say, and nobody e
     // If the open starts a compaction of that table, it fails either during the open or after it.
     CHECK((outcome == Outcome::kWhole || outcome == Outcome::kNamed ||
            outcome == Outcome::kRefused || outcome == Outcome::kStopped));
-    CHECK(lost < Killed::kEnd);
+    // The sorter's timing decides how its rows are divided among the tables. In any case, a batch
+    // depends on only one table, and the last 50 of each log depend on none.
+    CHECK((is_sorted || lost < Killed::kEnd));
+    lost_in_all += lost;
+    CHECK(lost_in_all <= 2 * (Killed::kEnd - 50));
     // The table of a sorted generation is obsolete, and is deleted soon.
     if (outcome == Outcome::kWhole &&
         !std::filesystem::exists(std::filesystem::path(work) / "db" / name))
