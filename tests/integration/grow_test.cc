@@ -121,6 +121,8 @@ void grow_under(const std::string& type, const std::vector<std::string>& names,
   CHECK(wait_until([&] { return everybody_has(share_after); }));
   const std::uint64_t grown = numbers.acked();
   REQUIRE(wait_until([&] { return numbers.acked() > grown + 100; }));
+  // A hundred messages without a key need not reach every partition.
+  REQUIRE(wait_until([&] { return received_by(consumers).offsets.size() == kAfter; }));
   const std::uint64_t sent = numbers.stop();
 
   CHECK(wait_until([&] { return lines_of(consumers) >= sent; }));
