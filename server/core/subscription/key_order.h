@@ -32,10 +32,9 @@
 #include "server/core/base/flat_map.h"
 #include "server/core/base/range_map.h"
 #include "server/core/subscription/deferred_keys.h"
+#include "server/core/subscription/stream_id.h"
 
 namespace andyx::server {
-
-using StreamId = std::uint64_t;  // the shell's; never 0
 
 class KeyOrder {
  public:

@@ -12,8 +12,6 @@
 #include "protocol/batch/batch_reader.h"
 #include "server/core/batch/open_batch.h"
 #include "server/core/subscription/credit.h"
-#include "server/core/subscription/dead_letter_rounds.h"
-#include "server/core/subscription/suspects.h"
 #include "subscription_generated.h"
 
 namespace andyx::server {
@@ -21,8 +19,6 @@ namespace andyx::server {
 using protocol::AnswerKind;
 
 namespace {
-
-constexpr TimeUs kNever = std::numeric_limits<TimeUs>::max();
 
 std::vector<OffsetRange> ranges_of(const RangeMap<Nothing>& map) {
   std::vector<OffsetRange> ranges;
@@ -114,15 +110,6 @@ std::uint64_t saturating_sub(std::uint64_t from, std::uint64_t amount) {
 }  // namespace
 
 struct SubscriptionCore::Rare {
-  struct Later {
-    TimeUs due_us = 0;  // steady
-    StreamId avoid = 0;
-    bool operator==(const Later&) const = default;
-  };
-
-  Suspects suspects;
-  RangeMap<Later> later;  // wait for redelivery, and are not due
-  DeadLetterRounds dead;
   RangeMap<Nothing> matured;   // durable
   RangeMap<Nothing> maturing;  // of these: not durable yet
   std::uint64_t delayed = 0;
@@ -163,12 +150,7 @@ void SubscriptionCore::change_stream(Stream& stream, Change&& change) {
 SubscriptionCore::SubscriptionCore(SubscriptionId id, protocol::SubscriptionType type,
                                    protocol::SubscriptionMode mode, bool key_ordered,
                                    std::uint32_t key_look_ahead, KeyOrder::Mode key_mode)
-    : id_(id),
-      type_(type),
-      mode_(mode),
-      key_mode_(key_mode),
-      key_look_ahead_(key_look_ahead),
-      deadline_us_(kNever) {
+    : id_(id), type_(type), mode_(mode), key_mode_(key_mode), key_look_ahead_(key_look_ahead) {
   if (key_ordered && !resilient()) keys_ = std::make_unique<KeyOrder>(key_mode);
 }
 
@@ -198,6 +180,7 @@ void SubscriptionCore::apply(const CursorChange& change) {
     answered_.reset(change.floor);
     history_.clear();
     rare_.reset();
+    retries_ = {};
   } else {
     answered_.advance_floor(change.floor);
   }
@@ -212,12 +195,9 @@ void SubscriptionCore::apply(const CursorChange& change) {
   if (change.kind == CursorChange::Kind::kState || !change.removed.empty()) removed_.clear();
   for (const OffsetRange& range : change.removed) removed_.insert(range.first, range.last);
   due_cursor_ = change.due_cursor;
-  if (rare_ || change.delayed > 0 || change.dead_lettered > 0 || !change.matured.empty() ||
-      !change.dead_round.empty()) {
-    Rare& rare = make_rare();
-    rare.delayed = change.delayed;
-    rare.dead.restore(change.dead_lettered, change.dead_round);
-  }
+  if (rare_ || change.delayed > 0) make_rare().delayed = change.delayed;
+  if (retries_.has_rare() || change.dead_lettered > 0 || !change.dead_round.empty())
+    retries_.edit_dead().restore(change.dead_lettered, change.dead_round);
   for (const OffsetRange& range : change.answered) {
     answered_.add(range.first, range.last);
     if (rare_) rare_->matured.cut(range.first, range.last);
@@ -244,7 +224,7 @@ void SubscriptionCore::redeliver_from(Offset offset, DueKey due_removed) {
 
 void SubscriptionCore::skip_dead_letter_sequences(MainEpoch epoch) {
   assert(streams_.empty());
-  make_rare().dead.skip_sequences(epoch);
+  retries_.edit_dead().skip_sequences(epoch);
   notes_.change_whole();
 }
 
@@ -264,17 +244,16 @@ void SubscriptionCore::apply_redelivery(const RedeliveryRange& range) {
     at = answered_.next_missing(last + 1);
   }
   rare().matured.for_each_in(range.first, range.last, set);
-  rare().dead.round().for_each_in(range.first, range.last, set);
+  retries_.dead().round().for_each_in(range.first, range.last, set);
 }
 
 // But for what is unanswered there: matured, or on its way to the dead-letter topic.
 void SubscriptionCore::forget_history(Offset first, Offset last) {
   std::vector<RangeMap<History>::Entry> kept;
   history_.cut(first, last, [&](const RangeMap<History>::Entry& entry) {
-    if (!rare_) return;
     const auto keep = [&](Offset from, Offset to) { kept.push_back({from, to, entry.value}); };
-    rare_->matured.for_each_in(entry.first, entry.last, keep);
-    rare_->dead.round().for_each_in(entry.first, entry.last, keep);
+    rare().matured.for_each_in(entry.first, entry.last, keep);
+    retries_.dead().round().for_each_in(entry.first, entry.last, keep);
   });
   for (const auto& entry : kept) {
     history_.cut(entry.first, entry.last);  // it was matured and dead
@@ -295,7 +274,7 @@ void SubscriptionCore::raise_floor(Offset floor) {
     const Offset from = answered_.floor();
     const std::uint64_t cancelled = count_unpassed_cancelled(floor);
     expired += answered_.add(from, floor - 1) - cancelled;
-    rare().dead.round().for_each_in(
+    retries_.dead().round().for_each_in(
         from, floor - 1, [&](Offset first, Offset last) { expired -= last - first + 1; });
     notes_.change();
   }
@@ -314,14 +293,12 @@ void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
   const bool ahead = answered_.floor() > committed || replay_end_ > committed ||
                      answered_.next_range(committed) || history_.lower(committed) != nullptr ||
                      rare().matured.lower(committed) != nullptr ||
-                     rare().dead.round().lower(committed) != nullptr;
+                     retries_.dead().round().lower(committed) != nullptr;
   if (ahead) {
     answered_.cut(committed);
     history_.cut(committed, kNoOffset);
-    if (rare_) {
-      rare_->matured.cut(committed, kNoOffset);
-      rare_->dead.cut_round(committed);
-    }
+    if (rare_) rare_->matured.cut(committed, kNoOffset);
+    if (retries_.has_rare()) retries_.edit_dead().cut_round(committed);
     start_ = std::min(start_, committed);
     replay_end_ = std::min(replay_end_, committed);
     removed_.cut(committed, kNoOffset);
@@ -334,25 +311,20 @@ void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
     const TimeUs left = entry.value.due_us == 0 ? 0 : entry.value.due_us - now.wall_us;
     if (left <= 0 || injected(InjectedFault::kBackoffForgotten)) return;
     constexpr auto kMost = static_cast<TimeUs>(limits::kMaxRedeliveryDelayMs) * 1'000;
-    make_rare().later.insert(entry.first, entry.last, {now.steady_us + std::min(left, kMost)});
-    expire(now.steady_us + std::min(left, kMost));
+    retries_.add({entry.first, entry.last}, {.due_us = now.steady_us + std::min(left, kMost)});
   });
   queue_dead_letters(0, kNoOffset);
-  if (!rare_) return;
-  rare_->dead.round().for_each(
-      [&](const auto& entry) { rare_->later.cut(entry.first, entry.last); });
-  for (const OffsetRange& range : ranges_of(rare_->matured)) {
-    waiting_.insert(range.first, range.last);
-    const auto exclude = [&](Offset first, Offset last) { waiting_.cut(first, last); };
-    rare_->dead.for_each_in(range.first, range.last, exclude);
-    if (keys_) {
-      waiting_.for_each_in(range.first, range.last,
-                           [&](Offset first, Offset last) { keys_->add_unread(first, last); });
-    }
-    rare_->later.for_each_in(range.first, range.last, exclude);
-  }
+  retries_.dead().round().for_each(
+      [&](const auto& entry) { retries_.drop({entry.first, entry.last}, [](const auto&) {}); });
+  RangeMap<Nothing> matured = rare().matured;
+  const auto exclude = [&](Offset first, Offset last) { matured.cut(first, last); };
+  retries_.dead().for_each_in(0, kNoOffset - 1, exclude);
+  if (keys_)
+    matured.for_each([&](const auto& entry) { keys_->add_unread(entry.first, entry.last); });
+  retries_.later().for_each_in(0, kNoOffset - 1, exclude);
+  matured.for_each([&](const auto& entry) { retries_.add({entry.first, entry.last}, {}); });
   if (!keys_) return;
-  waiting_.for_each([&](const auto& entry) {
+  retries_.waiting().for_each([&](const auto& entry) {
     for (Offset offset = entry.first; offset <= entry.last; ++offset) keys_->pend(offset, true);
   });
 }
@@ -363,7 +335,7 @@ std::optional<CursorChange> SubscriptionCore::take_change() {
   if (notes.whole() || (notes.has_removed() && removed_.empty())) return state();
   CursorChange update = totals();
   if (notes.has_removed()) update.removed = ranges_of(removed_);
-  notes.move_to(update, rare().matured, rare().dead.round());
+  notes.move_to(update, rare().matured, retries_.dead().round());
   return update;
 }
 
@@ -394,8 +366,8 @@ CursorChange SubscriptionCore::totals() const {
           .due_cursor = due_cursor_,
           .delayed = rare().delayed,
           .matured = {},
-          .dead_lettered = rare().dead.sequence(),
-          .dead_round = ranges_of(rare().dead.round()),
+          .dead_lettered = retries_.dead().sequence(),
+          .dead_round = ranges_of(retries_.dead().round()),
           .lost = lost_,
           .expired = expired_,
           .filtered = filtered_,
@@ -497,13 +469,10 @@ Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
   able_ = 0;
   tester_ = 0;
   fresh_.pending = redelivery_.pending = false;
-  held_.clear();
-  waiting_.clear();
+  locks_.clear();
+  retries_.clear();
   if (keys_) keys_->clear();
   if (rare_) {
-    rare_->suspects.acquit();
-    rare_->later.clear();
-    rare_->dead.drop(0, kNoOffset);
     rare_->matured.clear();
     rare_->maturing.clear();
     rare_->delayed = 0;
@@ -513,12 +482,10 @@ Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
   const std::vector<OffsetRange> above = answered_.ranges();
   replay_end_ = std::max(replay_end_, above.empty() ? floor() : above.back().last + 1);
   removed_.cut(to, kNoOffset);
-  orphans_.clear();
   answered_.reset(to);
   forget_history(0, kNoOffset);
   cancelled_ += count_cancelled(to, start_);
   next_ = start_ = to;
-  deadline_us_ = kNever;
   streams_changed();
   notes_.change_whole();
   return ended;
@@ -647,20 +614,13 @@ void SubscriptionCore::set_limits(StreamId stream, std::uint64_t ack_timeout_us,
 
 void SubscriptionCore::abandon(StreamId stream, Now now) {
   std::vector<OffsetRange> mine;
-  held_.for_each([&](const RangeMap<Held>::Entry& held) {
-    if (held.value.stream == stream) mine.push_back({held.first, held.last});
-  });
+  for (const auto& held : locks_.held_by(stream)) mine.push_back({held.first, held.last});
   give_back(mine, {.backs_off = false}, now);
   detach(stream, now);
 }
 
 bool SubscriptionCore::holds(StreamId stream, OffsetRange range) const {
-  for (Offset at = std::max(range.first, oldest_unanswered()); at <= range.last;) {
-    const auto* held = held_.lower(at);
-    if (held == nullptr || held->first > at || held->value.stream != stream) return false;
-    at = held->last + 1;
-  }
-  return true;
+  return locks_.holds(stream, {std::max(range.first, oldest_unanswered()), range.last});
 }
 
 void SubscriptionCore::revoke(std::uint64_t attach_epoch) {
@@ -734,15 +694,16 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
   if (kind == AnswerKind::give_back && from.prefetch)
     change_stream(from, [&] { from.prefetch->given_back(held_before - from.held); });
   for (const OffsetRange& range : ranges) {
-    if (!orphans_.empty() && kind != AnswerKind::extend)
+    if (locks_.has_orphans() && kind != AnswerKind::extend)
       answer_orphans(stream, range, settles(kind));
     if (settles(kind)) {
       const std::uint64_t settled = settle_unless_late(range, stream);
       if (kind == AnswerKind::skip) skipped_ += settled;
     } else if (kind == AnswerKind::extend) {
-      extend(from, range.first, range.last, now);
+      if (from.ack_timeout_us > 0 && from.held > 0)
+        locks_.extend(stream, range, now.steady_us + static_cast<TimeUs>(from.ack_timeout_us));
     } else if (kind == AnswerKind::expired) {
-      for (const OffsetRange& held : held_by(stream, range))
+      for (const auto& held : locks_.held_by(stream, range))
         leave_out(held.first, held.last,
                   policy_.dead_letter_expired ? LeftOut::kExpiredDeadLetter : LeftOut::kExpired);
     }
@@ -775,7 +736,7 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
                     " ms",
                 "Use a shorter delay, or produce the message again as a delayed message.");
   const Offset delivered = next_fresh();
-  const bool others_hold = held_.offsets() > from->held && kind != AnswerKind::expired;
+  const bool others_hold = locks_.held().offsets() > from->held && kind != AnswerKind::expired;
   std::size_t ahead = 0;
   for (const OffsetRange& range : ranges) {
     if (range.first > range.last)
@@ -789,12 +750,10 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
     if (range.last > delivered || splits_deferred(range, stream)) ++ahead;
     // Late: what a retired stream gives back or extends is no longer its own.
     if (!others_hold || (from->retired && !is_final(kind))) continue;
-    for (auto* held = held_.lower(range.first); held != nullptr && held->first <= range.last;
-         held = held_.lower(held->last + 1))
-      if (held->value.stream != stream)
-        return fail(ErrorCode::kNotYours, "cannot acknowledge " + describe(range) + ": offset " +
-                                              std::to_string(std::max(held->first, range.first)) +
-                                              " is in flight to another consumer");
+    if (const auto foreign = locks_.first_foreign(stream, range))
+      return fail(ErrorCode::kNotYours, "cannot acknowledge " + describe(range) + ": offset " +
+                                            std::to_string(foreign->first) +
+                                            " is in flight to another consumer");
   }
   if (ahead == 0 || !is_final(kind)) return {};
   // A dead letter occupies a range of the history until it is stored.
@@ -806,8 +765,8 @@ Result<bool> SubscriptionCore::check_outputs(StreamId stream, Offset offset) con
   const OffsetRange message{offset, offset};
   if (auto fits = check_answer(stream, AnswerKind::acknowledge, {&message, 1}, 0); !fits)
     return std::unexpected(std::move(fits.error()));
-  if (next_unanswered(offset) != offset || rare().dead.round().contains(offset)) {
-    if (orphans_.contains(offset) && orphans_.lower(offset)->value == stream) return true;
+  if (next_unanswered(offset) != offset || retries_.dead().round().contains(offset)) {
+    if (locks_.is_orphan_of(stream, offset)) return true;
     if (!removed_.contains(offset)) return false;
     return fail(
         ErrorCode::kNotYours,
@@ -815,7 +774,7 @@ Result<bool> SubscriptionCore::check_outputs(StreamId stream, Offset offset) con
             ": it is no longer in flight to this consumer, and may have expired or been deleted without an acknowledgement",
         "Check whether the target has the outputs, because the message is not redelivered.");
   }
-  if ((!resilient() && !keys_) || held_.contains(offset)) return true;
+  if ((!resilient() && !keys_) || locks_.held().contains(offset)) return true;
   // The acknowledgement of a message that was taken back would be ignored.
   if (offset == oldest_unanswered() && !(keys_ && keys_->taken_back().contains(offset)))
     return true;
@@ -846,9 +805,9 @@ std::uint64_t SubscriptionCore::settle_unless_late(const OffsetRange& range, Str
 // All but what is on its way to the dead-letter topic: that has its answer.
 std::uint64_t SubscriptionCore::settle(Offset first, Offset last) {
   std::uint64_t settled = 0;
-  if (rare_ && !rare_->dead.round().empty()) {
-    for (auto* round = rare_->dead.round().lower(first); round != nullptr && round->first <= last;
-         round = rare_->dead.round().lower(first)) {
+  if (!retries_.dead().round().empty()) {
+    for (auto* round = retries_.dead().round().lower(first);
+         round != nullptr && round->first <= last; round = retries_.dead().round().lower(first)) {
       const OffsetRange hole{round->first, round->last};
       if (first < hole.first) settled += settle_all(first, hole.first - 1);
       if (hole.last >= last) return settled;
@@ -886,16 +845,11 @@ void SubscriptionCore::drop(Offset first, Offset last) {
     if (!keys_) return;
     for (Offset offset = piece.first; offset <= piece.last; ++offset) keys_->forget(offset);
   };
-  held_.cut(first, last, [&](const RangeMap<Held>::Entry& piece) {
+  locks_.release({first, last}, [&](const LockTable::Entry& piece) {
     find_stream(piece.value.stream)->held -= piece.last - piece.first + 1;
     forget(piece);
   });
-  waiting_.cut(first, last, forget);
-  if (rare_) {
-    rare_->later.cut(first, last, forget);
-    rare_->dead.drop(first, last);
-    rare_->suspects.drop(first, last, forget);
-  }
+  retries_.drop({first, last}, forget);
   if (!keys_) return;
   while (const auto* parked = keys_->parked().lower(first)) {
     if (parked->first > last) break;
@@ -919,11 +873,12 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, const Fail
   const std::uint32_t counted = is_paused && failure.dead_reason.empty() ? 0 : 1;
   std::vector<RangeMap<History>::Entry> before;
   std::vector<Offset> retried;  // where keys are in order
-  const auto piece = [&](const RangeMap<Held>::Entry& held) {
+  const auto piece = [&](const LockTable::Entry& held) {
     Stream& from = *find_stream(held.value.stream);
     const StreamId avoid = failure.others_first ? from.id : 0;
     from.held -= held.last - held.first + 1;
-    if (rare_) rare_->suspects.trust(held.first, held.last);  // the consumer goes on
+    if (retries_.has_rare())
+      retries_.edit_suspects().trust(held.first, held.last);  // the consumer goes on
     before.clear();
     history_.cut(held.first, held.last, [&](const auto& known) { before.push_back(known); });
     Offset at = held.first;
@@ -944,7 +899,7 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, const Fail
     if (!keys_) return;
     for (Offset offset = held.first; offset <= held.last; ++offset) retried.push_back(offset);
   };
-  for (const OffsetRange& range : ranges) held_.cut(range.first, range.last, piece);
+  for (const OffsetRange& range : ranges) locks_.release(range, piece);
   if (keys_)
     for (const Offset first : take_back_behind(std::move(retried))) keys_->be_careful(first);
 }
@@ -958,8 +913,8 @@ void SubscriptionCore::reject(std::span<const OffsetRange> ranges, std::string_v
     unheld.cut(range.first, range.last);
     unheld.insert(range.first, range.last);
     const auto exclude = [&](Offset first, Offset last) { unheld.cut(first, last); };
-    held_.for_each_in(range.first, range.last, exclude);
-    rare().dead.for_each_in(range.first, range.last, exclude);
+    locks_.held().for_each_in(range.first, range.last, exclude);
+    retries_.dead().for_each_in(range.first, range.last, exclude);
     if (keys_) keys_->taken_back().for_each_in(range.first, range.last, exclude);
   }
   give_back(ranges, {.backs_off = false, .dead_reason = reason}, now);
@@ -982,15 +937,15 @@ void SubscriptionCore::queue_dead_letters(Offset first, Offset last) {
   history_.for_each_in(first, last, [&](Offset from, Offset to) {
     if (history_.lower(from)->value.dead_reason.empty()) return;
     drop(from, to);
-    make_rare().maturing.cut(from, to);
-    rare_->dead.add(from, to);
+    if (rare_) rare_->maturing.cut(from, to);
+    retries_.edit_dead().add(from, to);
   });
 }
 
 // The application of a pipelined stream has not received any of the messages that it still holds.
 void SubscriptionCore::take_back_all(Stream& stream) {
-  assert(stream.held == held_.offsets());
-  held_.for_each([&](const RangeMap<Held>::Entry& held) {
+  assert(stream.held == locks_.held().offsets());
+  locks_.held().for_each([&](const LockTable::Entry& held) {
     if (!taken_back_.empty() && taken_back_.back().stream == stream.id &&
         taken_back_.back().range.last + 1 == held.first)
       taken_back_.back().range.last = held.last;
@@ -1015,7 +970,7 @@ std::vector<Offset> SubscriptionCore::take_back_behind(std::vector<Offset> waiti
   });
   for (const Offset first : waiting) {
     for (const Offset later : keys_->held_behind(by_key.at(keys_->key_of(first)))) {
-      const StreamId stream = held_.lower(later)->value.stream;
+      const StreamId stream = locks_.holder(later);
       put_back(later, later, 0);
       keys_->take_back(later, stream);
       taken_back_.push_back({stream, {later, later}});
@@ -1026,25 +981,18 @@ std::vector<Offset> SubscriptionCore::take_back_behind(std::vector<Offset> waiti
 
 // Whatever is held there waits for redelivery, uncounted.
 void SubscriptionCore::put_back(Offset first, Offset last, StreamId avoid) {
-  held_.cut(first, last, [&](const RangeMap<Held>::Entry& held) {
+  locks_.release({first, last}, [&](const LockTable::Entry& held) {
     find_stream(held.value.stream)->held -= held.last - held.first + 1;
     wait({held.first, held.last}, avoid);
   });
-}
-
-std::vector<OffsetRange> SubscriptionCore::held_by(StreamId stream, OffsetRange range) const {
-  std::vector<OffsetRange> mine;
-  held_.for_each_in(range.first, range.last, [&](Offset first, Offset last) {
-    if (held_.lower(first)->value.stream == stream) mine.push_back({first, last});
-  });
-  return mine;
 }
 
 // The application never got them.
 void SubscriptionCore::return_unseen(Stream& stream, std::span<const OffsetRange> ranges) {
   std::vector<OffsetRange> mine;
   for (const OffsetRange& range : ranges)
-    for (const OffsetRange& held : held_by(stream.id, range)) mine.push_back(held);
+    for (const auto& held : locks_.held_by(stream.id, range))
+      mine.push_back({held.first, held.last});
   for (const OffsetRange& range : mine) put_back(range.first, range.last, stream.id);
   if (keys_) {
     std::vector<Offset> returned;
@@ -1069,12 +1017,9 @@ void SubscriptionCore::give_back_piece(const RedeliveryRange& piece, StreamId av
   notes_.redelivery(piece);
   const bool dead = !piece.dead_reason.empty();
   if (dead)
-    make_rare().dead.add(piece.first, piece.last);
-  else if (due_us > 0)
-    make_rare().later.insert(piece.first, piece.last, {due_us, avoid});
+    retries_.edit_dead().add(piece.first, piece.last);
   else
-    waiting_.insert(piece.first, piece.last, {avoid});
-  if (!dead && due_us > 0) expire(due_us);
+    retries_.add({piece.first, piece.last}, {.due_us = due_us, .avoid = avoid});
   if (!keys_) return;
   for (Offset offset = piece.first; offset <= piece.last; ++offset) {
     if (dead || (due_us > 0 && injected(InjectedFault::kBackoffFreesKey)))
@@ -1084,36 +1029,13 @@ void SubscriptionCore::give_back_piece(const RedeliveryRange& piece, StreamId av
   }
 }
 
-void SubscriptionCore::extend(Stream& stream, Offset first, Offset last, Now now) {
-  if (stream.ack_timeout_us == 0 || stream.held == 0) return;
-  const TimeUs deadline_us = now.steady_us + static_cast<TimeUs>(stream.ack_timeout_us);
-  std::vector<RangeMap<Held>::Entry> mine;
-  for (auto* held = held_.lower(first); held != nullptr && held->first <= last;
-       held = held_.lower(held->last + 1))
-    if (held->value.stream == stream.id) mine.push_back(*held);
-  for (const auto& held : mine) {
-    const Offset from = std::max(held.first, first), to = std::min(held.last, last);
-    held_.cut(from, to);
-    held_.insert(from, to, {stream.id, held.value.delivered_us, deadline_us});
-  }
-  expire(deadline_us);
-}
-
-void SubscriptionCore::expire(TimeUs deadline_us) {
-  deadline_us_ = std::min(deadline_us_, deadline_us);
-}
-
 // ---- Suspects ----
 
 void SubscriptionCore::give_back_all(Stream& stream, Now now) {
   answer_orphans(stream.id, {0, committed_}, false);
   if (stream.held > 0) {
-    make_rare().suspects.consumer_ended();
-    std::vector<RangeMap<Held>::Entry> mine;
-    held_.for_each([&](const RangeMap<Held>::Entry& held) {
-      if (held.value.stream == stream.id) mine.push_back(held);
-    });
-    for (const auto& held : mine) {
+    retries_.edit_suspects().consumer_ended();
+    for (const auto& held : locks_.held_by(stream.id)) {
       for (Offset at = held.first; at <= held.last;)
         at = give_back_at_end({at, held.last}, held.value.delivered_us, now) + 1;
     }
@@ -1124,15 +1046,15 @@ void SubscriptionCore::give_back_all(Stream& stream, Now now) {
 
 // The first part of the range that has one history. Returns its end.
 Offset SubscriptionCore::give_back_at_end(OffsetRange range, TimeUs first_delivered_us, Now now) {
-  if (rare_->suspects.doubt(range, first_delivered_us)) {
+  if (retries_.edit_suspects().doubt(range, first_delivered_us)) {
     put_back(range.first, range.last, 0);
     return range.last;
   }
   give_back({&range, 1}, {.backs_off = false}, now);
   acquit_suspects();
-  if (rare_->dead.waiting().contains(range.first)) return range.last;
-  waiting_.cut(range.first, range.last);
-  rare_->suspects.suspect(range.first, first_delivered_us);
+  if (retries_.dead().waiting().contains(range.first)) return range.last;
+  retries_.remove_waiting({range.first, range.last});
+  retries_.edit_suspects().suspect(range.first, first_delivered_us);
   wait(range, 0);
   return range.last;
 }
@@ -1140,28 +1062,27 @@ Offset SubscriptionCore::give_back_at_end(OffsetRange range, TimeUs first_delive
 // A range without a suspect, or one suspect. Resilient subscriptions deliver one at a time as it
 // is.
 void SubscriptionCore::wait(const OffsetRange& range, StreamId avoid) {
-  const bool suspect = !resilient() && rare_ && rare_->suspects.wait(range);
-  if (!suspect) waiting_.insert(range.first, range.last, {avoid});
+  if (resilient()) return retries_.add(range, {.avoid = avoid});
+  const bool suspect = !retries_.add_unless_suspect(range, avoid);
   if (!keys_) return;
   for (Offset offset = range.first; offset <= range.last; ++offset) keys_->pend(offset, !suspect);
 }
 
 void SubscriptionCore::acquit_suspects() {
-  const RangeMap<Nothing> acquitted = rare_->suspects.acquit();
+  const RangeMap<Nothing> acquitted = retries_.edit_suspects().acquit();
   acquitted.for_each([&](const auto& entry) { wait({entry.first, entry.last}, 0); });
 }
 
 bool SubscriptionCore::suspects_turn() const {
-  const auto* first = rare().suspects.waiting().lower(0);
+  const auto* first = retries_.suspects().waiting().lower(0);
   return first != nullptr && (!catches_up_ || next_to_catch_up() == first->first);
 }
 
 // Who gets suspects now: the one that holds least. It gets nothing else until there are none.
 SubscriptionCore::Stream* SubscriptionCore::find_tester() {
   Stream* tester = tester_ == 0 ? nullptr : find_stream(tester_);
-  const Offset tried = rare().suspects.last_delivered();
-  const auto* held = tester == nullptr ? nullptr : held_.lower(tried);
-  if (held != nullptr && held->first <= tried && held->value.stream == tester_) return tester;
+  if (tester != nullptr && locks_.holder(retries_.suspects().last_delivered()) == tester_)
+    return tester;
   if (tester != nullptr && tester->ready() && suspects_turn()) return tester;
   end_test();
   if (!suspects_turn()) return nullptr;
@@ -1183,13 +1104,13 @@ void SubscriptionCore::end_test() {
 }
 
 std::optional<SubscriptionCore::Want> SubscriptionCore::next_suspect() {
-  if (tester_ == 0 && rare().suspects.waiting().empty()) return std::nullopt;
+  if (tester_ == 0 && retries_.suspects().waiting().empty()) return std::nullopt;
   const Stream* tester = find_tester();
   if (tester == nullptr || tester->held > 0 || !tester->ready() || redelivery_.pending)
     return std::nullopt;
-  if (rare_->suspects.tested_enough()) {
+  if (retries_.suspects().tested_enough()) {
     acquit_suspects();
-  } else if (const auto next = rare_->suspects.next(keys_.get())) {
+  } else if (const auto next = retries_.suspects().next(keys_.get())) {
     redelivery_ = {.pending = true, .ticket = next_ticket_++};
     return Want{.from = *next, .redelivery = true, .ticket = redelivery_.ticket};
   }
@@ -1203,7 +1124,7 @@ void SubscriptionCore::take_suspect(Offset offset, Take& take) {
   if (keys_ && !keys_->alone(offset)) return;
   tester->take = take.id;
   tester->taken = 0;
-  rare_->suspects.delivered(offset);
+  retries_.edit_suspects().delivered(offset);
   if (keys_)
     emit_waiting_keyed(offset, key_of(take.batch, offset), *tester, take);
   else
@@ -1215,38 +1136,23 @@ void SubscriptionCore::take_suspect(Offset offset, Take& take) {
 // Of ack timeouts and delayed redeliveries. Coarse: one noted deadline, and a scan of what is held
 // when it has passed.
 std::optional<TimeUs> SubscriptionCore::next_deadline_us() const {
-  if (deadline_us_ == kNever || (held_.empty() && rare().later.empty())) return std::nullopt;
-  return deadline_us_;
+  const auto lock_us = locks_.next_deadline_us();
+  const auto retry_us = retries_.next_deadline_us();
+  if (lock_us && retry_us) return std::min(*lock_us, *retry_us);
+  return lock_us ? lock_us : retry_us;
 }
 
 void SubscriptionCore::advance(Now now) {
-  if (now.steady_us < deadline_us_) return;
-  deadline_us_ = kNever;
-  std::vector<OffsetRange> timed_out;
-  held_.for_each([&](const RangeMap<Held>::Entry& held) {
-    if (held.value.deadline_us == 0) return;
-    if (held.value.deadline_us <= now.steady_us)
-      timed_out.push_back({held.first, held.last});
-    else
-      expire(held.value.deadline_us);
-  });
-  give_back(timed_out, {.others_first = true}, now);
-  if (!rare_) return;
-  std::vector<RangeMap<Rare::Later>::Entry> due;
-  rare_->later.for_each([&](const auto& later) {
-    if (later.value.due_us <= now.steady_us)
-      due.push_back(later);
-    else
-      expire(later.value.due_us);
-  });
-  for (const auto& later : due) become_due(later.first, later.last, later.value.avoid);
+  if (const auto expired = locks_.find_expired(now.steady_us); !expired.empty())
+    give_back(expired, {.others_first = true}, now);
+  for (const auto& due : retries_.take_due(now.steady_us))
+    become_due(due.first, due.last, due.value.avoid);
 }
 
 // After a restart they may lie where fresh delivery has not come to yet: it will find them.
 void SubscriptionCore::become_due(Offset first, Offset last, StreamId avoid) {
-  rare_->later.cut(first, last);
   if (first < next_) wait({first, std::min(last, next_ - 1)}, avoid);
-  rare_->matured.for_each_in(std::max(first, next_), last,
+  rare().matured.for_each_in(std::max(first, next_), last,
                              [&](Offset from, Offset to) { wait({from, to}, avoid); });
 }
 
@@ -1255,24 +1161,21 @@ void SubscriptionCore::become_due(Offset first, Offset last, StreamId avoid) {
 // Passes over what waits here since a restart; but keys of it have to be read.
 Offset SubscriptionCore::next_fresh() const {
   Offset at = answered_.next_missing(next_);
-  if (!rare_) return at;
+  if (!retries_.has_rare()) return at;
   const auto skip = [&](const auto& map) {
     const auto* entry = map.lower(at);
     if (entry == nullptr || entry->first > at) return false;
     at = answered_.next_missing(entry->last + 1);
     return true;
   };
-  while (skip(rare_->dead.round()) || skip(rare_->dead.waiting()) ||
-         (!keys_ && skip(rare_->later))) {
+  while (skip(retries_.dead().round()) || skip(retries_.dead().waiting()) ||
+         (!keys_ && skip(retries_.later()))) {
   }
   return at;
 }
 
 std::uint64_t SubscriptionCore::unanswered() const {
-  std::uint64_t messages = held_.offsets() + waiting_.offsets();
-  if (rare_)
-    messages += rare_->suspects.waiting().offsets() + rare_->later.offsets() +
-                rare_->dead.offsets() + rare_->maturing.offsets();
+  std::uint64_t messages = locks_.held().offsets() + retries_.offsets() + rare().maturing.offsets();
   if (keys_) messages += keys_->parked().offsets();
   return messages;
 }
@@ -1306,27 +1209,27 @@ bool SubscriptionCore::joins_answered(Offset first, Offset last) const {
 // stream, the client sees to that for the messages that it holds.
 bool SubscriptionCore::in_order_blocked() const {
   if (!resilient()) return false;
-  if (!rare().later.empty() || !rare().dead.empty()) return true;
-  if (held_.empty()) return false;
+  if (!retries_.later().empty() || !retries_.dead().empty()) return true;
+  if (locks_.held().empty()) return false;
   const Stream& holder =
-      *const_cast<SubscriptionCore*>(this)->find_stream(held_.lower(0)->value.stream);
+      *const_cast<SubscriptionCore*>(this)->find_stream(locks_.held().lower(0)->value.stream);
   return !holder.pipeline || holder.waits_until_empty || holder.held >= holder.pipeline->size();
 }
 
 // Resilient: returns the waiting message that goes next. A failed message goes before delayed
 // messages that became due in the meantime. Apart from those, the order is that of the offsets.
 Offset SubscriptionCore::next_in_order() const {
-  Offset lowest = waiting_.lower(0)->first;
+  Offset lowest = retries_.waiting().lower(0)->first;
   for (const auto* known = history_.lower(0); known != nullptr;
        known = history_.lower(known->last + 1)) {
-    const auto* waiting = waiting_.lower(known->first);
+    const auto* waiting = retries_.waiting().lower(known->first);
     if (waiting == nullptr) break;
     if (waiting->first > known->last) continue;
     const Offset failed = std::max(waiting->first, known->first);
     if (rare().matured.contains(failed)) return failed;
     while (rare().matured.contains(lowest)) {
       const Offset after = rare().matured.lower(lowest)->last + 1;
-      lowest = std::max(waiting_.lower(after)->first, after);
+      lowest = std::max(retries_.waiting().lower(after)->first, after);
     }
     break;
   }
@@ -1338,23 +1241,23 @@ Offset SubscriptionCore::next_in_order() const {
 // the cause must be clear.
 std::optional<Offset> SubscriptionCore::pipeline_last(Stream& stream, Offset first, Offset last) {
   if (stream.held > 0 && stream.waits_until_empty) return std::nullopt;
-  if (rare_ && rare_->suspects.tested_enough() && !rare_->suspects.doubts().empty())
+  if (retries_.suspects().tested_enough() && !retries_.suspects().doubts().empty())
     acquit_suspects();
-  const Offset suspect = rare().suspects.first_suspect({first, last});
+  const Offset suspect = retries_.suspects().first_suspect({first, last});
   const auto* failed = history_.lower(first);
   const Offset alone =
       std::min(suspect, failed == nullptr ? kNoOffset : std::max(failed->first, first));
   stream.waits_until_empty = alone == first;
   if (alone > first) return std::min(last, alone - 1);
   if (stream.held > 0) return std::nullopt;
-  if (suspect == first) rare_->suspects.delivered(first);
+  if (suspect == first) retries_.edit_suspects().delivered(first);
   return first;
 }
 
 std::optional<Offset> SubscriptionCore::next_to_catch_up() const {
   if (!catches_up_) return std::nullopt;
-  const auto* suspect = rare().suspects.waiting().lower(0);
-  const auto* other = waiting_.lower(redelivery_from_);
+  const auto* suspect = retries_.suspects().waiting().lower(0);
+  const auto* other = retries_.waiting().lower(redelivery_from_);
   if (suspect == nullptr && other == nullptr) return std::nullopt;
   return std::min(suspect == nullptr ? kNoOffset : suspect->first,
                   other == nullptr ? kNoOffset : std::max(other->first, redelivery_from_));
@@ -1366,19 +1269,20 @@ bool SubscriptionCore::may_fetch_fresh() const {
   if (next_fresh() >= committed_ || in_order_blocked()) return false;
   if (window() < 2 && has_reachable_unanswered()) return false;  // passing one needs a range
   if (look_ahead_full() || (keys_ && keys_->first_unread() < next_fresh())) return false;
-  return !resilient() || (waiting_.empty() && !redelivery_.pending);
+  return !resilient() || (retries_.waiting().empty() && !redelivery_.pending);
 }
 
 std::optional<Offset> SubscriptionCore::next_redelivery() const {
   if (redelivery_.pending || in_order_blocked()) return std::nullopt;
   if (keys_) return next_redelivery_keyed();
-  if (waiting_.empty()) return std::nullopt;
+  if (retries_.waiting().empty()) return std::nullopt;
   if (resilient()) {
     if (fresh_.pending) return std::nullopt;
     return next_in_order();
   }
-  const auto* next = waiting_.lower(redelivery_from_);
-  return next == nullptr ? waiting_.lower(0)->first : std::max(next->first, redelivery_from_);
+  const auto* next = retries_.waiting().lower(redelivery_from_);
+  return next == nullptr ? retries_.waiting().lower(0)->first
+                         : std::max(next->first, redelivery_from_);
 }
 
 bool SubscriptionCore::share_is_due(Offset redelivery, bool fresh) const {
@@ -1421,7 +1325,7 @@ SubscriptionCore::Run SubscriptionCore::run_at(const Want& want) const {
       run.last = known->first - 1;
   }
   if (want.redelivery) {
-    const auto* waiting = waiting_.lower(want.from);
+    const auto* waiting = retries_.waiting().lower(want.from);
     if (waiting != nullptr && waiting->first <= want.from)
       run.last = std::min(run.last, waiting->last);
   } else if (const auto answered = answered_.next_range(want.from)) {
@@ -1480,7 +1384,7 @@ SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& ba
       .batch = batch, .now = now, .id = next_ticket_++, .out = out, .first_range = out.size()};
   if (const auto first = next_to_catch_up(); first && (!want.redelivery || want.from != *first))
     return {};
-  if (rare_ && want.redelivery && rare_->suspects.waiting().contains(want.from)) {
+  if (want.redelivery && retries_.suspects().waiting().contains(want.from)) {
     take_suspect(want.from, take);
     return take.taken;
   }
@@ -1490,7 +1394,8 @@ SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& ba
   }
   if (able_ == 0 || in_order_blocked()) return {};
   // Messages may have been taken back while the batch was being read.
-  if (resilient() && !waiting_.empty() && (!want.redelivery || want.from != next_in_order()))
+  if (resilient() && !retries_.waiting().empty() &&
+      (!want.redelivery || want.from != next_in_order()))
     return {};
   if (want.redelivery && has_exclusive_keys())
     take_waiting_exclusive(want.from, take);
@@ -1507,7 +1412,7 @@ SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& ba
 // What a lane got while the other one had work, too. One large redelivery is paid back at most
 // once, and nothing is owed for what was redelivered while there was nothing else to do.
 void SubscriptionCore::share(bool redelivery, std::int64_t messages) {
-  if (waiting_.empty() || next_fresh() >= committed_)
+  if (retries_.waiting().empty() || next_fresh() >= committed_)
     redelivery_owed_ = 0;
   else if (redelivery)
     redelivery_owed_ = std::max(redelivery_owed_, std::int64_t{0}) - kFreshPerRedelivery * messages;
@@ -1568,9 +1473,10 @@ void SubscriptionCore::take_fresh_for(Stream& stream, std::uint64_t quota, Offse
     if (allowed == 0) return;
     Offset last = std::min(end - 1, next_ + allowed - 1);
     if (const auto known = answered_.next_range(next_)) last = std::min(last, known->first - 1);
-    if (rare_) {
-      last = std::min(last, rare_->dead.next(next_) - 1);
-      if (const auto* later = rare_->later.lower(next_)) last = std::min(last, later->first - 1);
+    if (retries_.has_rare()) {
+      last = std::min(last, retries_.dead().next(next_) - 1);
+      if (const auto* later = retries_.later().lower(next_))
+        last = std::min(last, later->first - 1);
     }
     if (take.batch.delayed) {
       const bool first_due = due(take.batch, next_);
@@ -1596,19 +1502,19 @@ void SubscriptionCore::take_fresh_for(Stream& stream, std::uint64_t quota, Offse
 }
 
 void SubscriptionCore::take_waiting(Offset from, Take& take) {
-  if (resilient() && (waiting_.empty() || !waiting_.contains(from))) return;
+  if (resilient() && (retries_.waiting().empty() || !retries_.waiting().contains(from))) return;
   std::uint64_t messages = 0;
   int pieces = 0;
-  for (auto* waiting = waiting_.lower(from);
+  for (auto* waiting = retries_.waiting().lower(from);
        waiting != nullptr && waiting->first < take.end() && pieces < kMaxPiecesCounted;
-       waiting = waiting_.lower(waiting->last + 1), ++pieces)
+       waiting = retries_.waiting().lower(waiting->last + 1), ++pieces)
     messages += std::min(waiting->last + 1, take.end()) - std::max(waiting->first, from);
   const std::uint64_t chunk = (messages + able_ - 1) / able_;
-  const auto* suspect = catches_up_ ? rare().suspects.waiting().lower(from) : nullptr;
+  const auto* suspect = catches_up_ ? retries_.suspects().waiting().lower(from) : nullptr;
   const Offset end = std::min(take.end(), suspect == nullptr ? kNoOffset : suspect->first);
   redelivery_from_ = from;
   while (!take.full()) {
-    const auto* waiting = waiting_.lower(redelivery_from_);
+    const auto* waiting = retries_.waiting().lower(redelivery_from_);
     if (waiting == nullptr || waiting->first >= end) break;
     Stream* stream = next_stream(take, waiting->value.avoid);
     if (stream == nullptr) break;
@@ -1619,7 +1525,7 @@ void SubscriptionCore::take_waiting(Offset from, Take& take) {
     if (stream->pipeline) last = pipeline_last(*stream, first, *last);
     if (!last) break;
     redelivery_from_ = emit(first, *last, *stream, take);
-    waiting_.cut(first, redelivery_from_ - 1);
+    retries_.remove_waiting({first, redelivery_from_ - 1});
     if (single) break;
   }
 }
@@ -1634,7 +1540,6 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
     return static_cast<std::int64_t>(
         credit_charge(take.batch.size_bytes, take.batch.count, stream.taken));
   };
-  if (deadline_us > 0) expire(deadline_us);
   Offset at = first;
   while (at <= last && !take.full()) {
     const auto* known = history_.lower(at);
@@ -1644,7 +1549,7 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
     } else if (known != nullptr) {
       if (!known->value.dead_reason.empty() || stream.reached_limit(known->value.count)) {
         const Offset to = std::min(last, known->last);
-        make_rare().dead.add(at, to);
+        retries_.edit_dead().add(at, to);
         at = to + 1;
         continue;
       }
@@ -1653,7 +1558,7 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
       piece.delivered_before = known->value.count;
       piece.first_delivered_us = known->value.first_delivered_us;
     }
-    if (const auto* doubt = rare_ ? rare_->suspects.doubts().lower(at) : nullptr) {
+    if (const auto* doubt = retries_.suspects().doubts().lower(at)) {
       if (doubt->first > at) {
         piece.last = std::min(piece.last, doubt->first - 1);
       } else {
@@ -1669,7 +1574,7 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
     take.out.push_back(piece);
     const TimeUs first_us =
         piece.first_delivered_us > 0 ? piece.first_delivered_us : take.now.wall_us;
-    held_.insert(piece.first, piece.last, {stream.id, first_us, deadline_us});
+    locks_.lock({piece.first, piece.last}, {stream.id, first_us, deadline_us});
     stream.held += messages;
     change_stream(stream, [&] {
       stream.credit_bytes += charge();
@@ -1706,7 +1611,7 @@ bool SubscriptionCore::take_fresh_keyed_one(Take& take, std::uint64_t chunk, std
                                             Stream*& anybody) {
   const Offset offset = next_;
   const std::uint32_t key = key_of(take.batch, offset);
-  if (rare().later.contains(offset)) {  // since a restart: it holds up what follows of its key
+  if (retries_.later().contains(offset)) {  // since a restart: it holds up what follows of its key
     if (key != 0) keys_->learn(offset, key, false);
     ++next_;
     return true;
@@ -1778,7 +1683,7 @@ void SubscriptionCore::take_waiting_keyed(Offset from, Take& take) {
       keys_->learn(*at, key, true);
       continue;
     }
-    const auto* waiting = waiting_.lower(*at);
+    const auto* waiting = retries_.waiting().lower(*at);
     Stream* stream = take.full() ? nullptr : next_stream(take, waiting->value.avoid);
     if (stream == nullptr) {
       redelivery_from_ = std::min(redelivery_from_, *at);
@@ -1802,7 +1707,7 @@ void SubscriptionCore::take_waiting_keyed(Offset from, Take& take) {
 void SubscriptionCore::take_waiting_exclusive(Offset from, Take& take) {
   const Offset read_end = std::min(take.end(), next_fresh());
   for (Offset at = keys_->first_unread(); from <= at && at < read_end; at = keys_->first_unread())
-    keys_->read(at, key_of(take.batch, at), waiting_.contains(at));
+    keys_->read(at, key_of(take.batch, at), retries_.waiting().contains(at));
   const Offset end = std::min(take.end(), keys_->first_unread());
   Stream* const stream = next_stream(take, 0);
   while (stream != nullptr && room(*stream, take) > 0 && !take.full()) {
@@ -1817,7 +1722,7 @@ void SubscriptionCore::emit_waiting_keyed(Offset offset, std::uint32_t key, Stre
                                           Take& take) {
   const std::uint64_t before = take.taken.messages;
   emit(offset, offset, stream, take);
-  waiting_.cut(offset, offset);
+  retries_.remove_waiting({offset, offset});
   if (take.taken.messages > before)
     keys_->hold(offset, key, stream.id);
   else
@@ -1835,7 +1740,7 @@ bool SubscriptionCore::look_ahead_full() const {
 void SubscriptionCore::defer_backlog() {
   for (const Offset offset : keys_->take_backlog()) {
     if (!may_defer(offset)) continue;
-    waiting_.cut(offset, offset);
+    retries_.remove_waiting({offset, offset});
     keys_->defer(offset, keys_->key_of(offset));
   }
 }
@@ -1844,9 +1749,9 @@ void SubscriptionCore::defer_backlog() {
 // bound of its own.
 bool SubscriptionCore::may_defer(Offset offset) const {
   if (keys_->parked().contains(offset)) return true;
-  return waiting_.contains(offset) && keys_->taken_back().contains(offset) &&
+  return retries_.waiting().contains(offset) && keys_->taken_back().contains(offset) &&
          !history_.contains(offset) && !rare().matured.contains(offset) &&
-         keys_->taken_back().size() + rare().suspects.doubts().size() <=
+         keys_->taken_back().size() + retries_.suspects().doubts().size() <=
              2 * std::size_t{limits::kMaxAnsweredRanges};
 }
 
@@ -1983,7 +1888,7 @@ void SubscriptionCore::end_recount() {
 // ---- Dead letters ----
 
 bool SubscriptionCore::is_left_out(Offset offset) const {
-  return next_unanswered(offset) != offset || rare().dead.next(offset) == offset;
+  return next_unanswered(offset) != offset || retries_.dead().next(offset) == offset;
 }
 
 std::optional<OffsetRange> SubscriptionCore::next_waiting(Offset from) const {
@@ -1992,9 +1897,9 @@ std::optional<OffsetRange> SubscriptionCore::next_waiting(Offset from) const {
     if (entry != nullptr && (!next || entry->first < next->first))
       next = OffsetRange{std::max(entry->first, from), entry->last};
   };
-  consider(waiting_.lower(from));
-  consider(rare().later.lower(from));
-  consider(rare().suspects.waiting().lower(from));
+  consider(retries_.waiting().lower(from));
+  consider(retries_.later().lower(from));
+  consider(retries_.suspects().waiting().lower(from));
   if (!keys_) return next;
   consider(keys_->parked().lower(from));
   // A deferred backlog has no bound and no room in the window, so only its oldest message counts.
@@ -2018,15 +1923,15 @@ std::optional<SubscriptionCore::Want> SubscriptionCore::oldest_want(bool redeliv
 }
 
 bool SubscriptionCore::begin_dead_round() {
-  if (!rare_ || !rare_->dead.begin_round()) return false;
+  if (retries_.dead().empty() || !retries_.edit_dead().begin_round()) return false;
   notes_.change();
   return true;
 }
 
 std::optional<SubscriptionCore::DeadRound> SubscriptionCore::dead_round() const {
-  if (rare().dead.round().empty()) return std::nullopt;
-  DeadRound round{.sequence = rare_->dead.sequence(), .letters = {}};
-  rare_->dead.round().for_each([&](const auto& entry) {
+  if (retries_.dead().round().empty()) return std::nullopt;
+  DeadRound round{.sequence = retries_.dead().sequence(), .letters = {}};
+  retries_.dead().round().for_each([&](const auto& entry) {
     for (Offset offset = entry.first; offset <= entry.last; ++offset) {
       DeadLetter letter{.offset = offset};
       const auto* known = history_.lower(offset);
@@ -2042,8 +1947,8 @@ std::optional<SubscriptionCore::DeadRound> SubscriptionCore::dead_round() const 
 }
 
 void SubscriptionCore::dead_round_done(std::uint64_t sequence) {
-  if (!rare_) return;
-  const RangeMap<Nothing> round = rare_->dead.end_round(sequence);
+  if (!retries_.has_rare()) return;
+  const RangeMap<Nothing> round = retries_.edit_dead().end_round(sequence);
   if (round.empty()) return;
   round.for_each([&](const auto& entry) {
     settle_all(entry.first, entry.last);
@@ -2059,17 +1964,18 @@ SubscriptionCore::Stats SubscriptionCore::stats() const {
   Stats stats{.floor = answered_.floor(),
               .committed = committed_,
               .answered_above_floor = answered_.count_above_floor(),
-              .in_flight = held_.offsets(),
-              .waiting_redelivery =
-                  waiting_.offsets() + rare().suspects.waiting().offsets() + rare().later.offsets(),
+              .in_flight = locks_.held().offsets(),
+              .waiting_redelivery = retries_.waiting().offsets() +
+                                    retries_.suspects().waiting().offsets() +
+                                    retries_.later().offsets(),
               .set_aside = keys_ ? keys_->parked().offsets() + deferred : 0,
               .deferred = deferred,
               .skipped = skipped_,
               .lost = lost_,
               .expired = expired_,
               .delayed = not_due_.value_or(rare().delayed),
-              .dead_lettered = rare().dead.lettered(),
-              .dead_waiting = rare().dead.offsets(),
+              .dead_lettered = retries_.dead().lettered(),
+              .dead_waiting = retries_.dead().offsets(),
               .filtered = filtered_,
               .ttl_expired = ttl_expired_,
               .cancelled = cancelled_};
@@ -2117,10 +2023,10 @@ std::string_view SubscriptionCore::blocked() const {
   const auto any = [&](auto&& is) { return std::any_of(streams_.begin(), streams_.end(), is); };
   if (!any([](const Stream& s) { return !s.retired; })) return "no consumer is attached";
   if (!any([](const Stream& s) { return s.live(); })) return "the partition changes its consumer";
-  const bool dead = !rare().dead.empty();
-  const bool later = !rare().later.empty();
+  const bool dead = !retries_.dead().empty();
+  const bool later = !retries_.later().empty();
   if (resilient()) {
-    if (!held_.empty()) return "waiting for the answer to the message in flight";
+    if (!locks_.held().empty()) return "waiting for the answer to the message in flight";
     if (later) return "waiting for the delay of an unacknowledged message";
     if (dead) return "waiting for the dead-letter topic";
   }
@@ -2128,7 +2034,7 @@ std::string_view SubscriptionCore::blocked() const {
     return "a message over which consumers have ended is delivered alone";
   const bool fresh = next_fresh() < committed_ || next_deferred();
   const bool set_aside = keys_ && !(keys_->parked().empty() && keys_->deferred().ranges().empty());
-  if (waiting_.empty() && !fresh && !set_aside) {
+  if (retries_.waiting().empty() && !fresh && !set_aside) {
     if (later) return "waiting for the delay of an unacknowledged message";
     if (dead) return "waiting for the dead-letter topic";
     return "nothing to deliver";
@@ -2140,10 +2046,11 @@ std::string_view SubscriptionCore::blocked() const {
     return "the consumer has given no credit";
   if (needs_credit && able_ == 0)
     return "the connection of the consumer is congested, or over a quota";
-  if (keys_ ? next_redelivery_keyed().has_value() : !waiting_.empty()) return {};
+  if (keys_ ? next_redelivery_keyed().has_value() : !retries_.waiting().empty()) return {};
   if (has_exclusive_keys() && rare().matured.offsets() >= limits::kMaxMatured)
     return "look-ahead for key order is full";
-  if (!fresh && later && held_.empty()) return "waiting for the delay of an unacknowledged message";
+  if (!fresh && later && locks_.held().empty())
+    return "waiting for the delay of an unacknowledged message";
   if (!fresh) return "waiting for the consumers that have the keys of what is left";
   if (look_ahead_full()) return "look-ahead for key order is full";
   if (window() < 2 && unanswered() > 0)

@@ -44,8 +44,10 @@
 #include "server/core/base/range_map.h"
 #include "server/core/subscription/cursor_notes.h"
 #include "server/core/subscription/key_order.h"
+#include "server/core/subscription/lock_table.h"
 #include "server/core/subscription/offset_set.h"
 #include "server/core/subscription/pacing.h"
+#include "server/core/subscription/retry_queue.h"
 
 namespace andyx::protocol {  // of the generated headers, which are too heavy for everybody
 enum class SubscriptionType : std::uint8_t;
@@ -370,7 +372,7 @@ class SubscriptionCore {
   // --- Views
 
   std::uint64_t expired() const { return expired_; }  // as in stats()
-  std::uint64_t in_flight() const { return held_.offsets(); }
+  std::uint64_t in_flight() const { return locks_.held().offsets(); }
   struct Stats {
     Offset floor = 0;
     Offset committed = 0;
@@ -449,16 +451,6 @@ class SubscriptionCore {
       return max_deliveries > 0 && failures >= max_deliveries;
     }
   };
-  struct Held {
-    StreamId stream = 0;
-    TimeUs delivered_us = 0;  // for the first time
-    TimeUs deadline_us = 0;   // steady; 0: none
-    bool operator==(const Held&) const = default;
-  };
-  struct Waiting {
-    StreamId avoid = 0;  // its ack timeout ran out
-    bool operator==(const Waiting&) const = default;
-  };
   struct History {  // of messages delivered before and not answered; durable
     std::uint32_t count = 0;
     TimeUs first_delivered_us = 0;
@@ -513,9 +505,6 @@ class SubscriptionCore {
   void put_back(Offset first, Offset last, StreamId avoid);
   void return_unseen(Stream& stream, std::span<const OffsetRange> ranges);
   void first_before_others();
-  void extend(Stream& stream, Offset first, Offset last, Now now);
-  void expire(TimeUs deadline_us);
-  std::vector<OffsetRange> held_by(StreamId stream, OffsetRange range) const;
   void note_removal(Offset first, Offset last);
   void add_removed(Offset first, Offset last);
   void limit_removed();
@@ -599,15 +588,13 @@ class SubscriptionCore {
   DueKey due_cursor_;
 
   // Not durable.
-  RangeMap<Held> held_;
-  RangeMap<Waiting> waiting_;
-  RangeMap<StreamId> orphans_;  // deleted while in flight; at most limits::kMaxAnsweredRanges
+  LockTable locks_;
+  RetryQueue retries_;
   std::unique_ptr<Rare> rare_;
   std::unique_ptr<KeyOrder> keys_;  // of ordered ones
   Offset next_ = 0;
   Offset log_start_ = 0;
   Offset committed_ = 0;
-  TimeUs deadline_us_;           // steady: nothing is due before
   std::vector<Stream> streams_;  // by id
   std::size_t able_ = 0;         // of these
   StreamId tester_ = 0;          // likewise; 0: none

@@ -32,7 +32,7 @@ Offset SubscriptionCore::filter_out(const Want& want, const Batch& batch,
     } else if (want.redelivery) {
       // The wanted message may be a possible poison message, which is in neither of the maps.
       if (range.first == want.from) leave_out(want.from, want.from, why);
-      settle_those_in(waiting_, range);
+      settle_those_in(retries_.waiting(), range);
       if (keys_) settle_those_in(keys_->parked(), range);
     } else if (range.first > want.from && window() <= 2) {
       limit = range.first;
@@ -133,11 +133,7 @@ std::uint64_t SubscriptionCore::count_unpassed_cancelled(Offset end) const {
 
 // Call it before the messages are settled.
 void SubscriptionCore::note_removal(Offset first, Offset last) {
-  held_.for_each_in(first, last, [this](Offset from, Offset to) {
-    orphans_.cut(from, to);
-    if (orphans_.size() < limits::kMaxAnsweredRanges)
-      orphans_.insert(from, to, held_.lower(from)->value.stream);
-  });
+  locks_.note_deleted({first, last});
   for (Offset at = next_unanswered(first); at <= last && at != kNoOffset;) {
     Offset to = at;  // A matured message is in the answered set.
     if (!answered_.contains(at)) {
@@ -167,12 +163,7 @@ void SubscriptionCore::limit_removed() {
 }
 
 void SubscriptionCore::answer_orphans(StreamId stream, OffsetRange range, bool is_done) {
-  std::vector<OffsetRange> mine;
-  orphans_.for_each_in(range.first, range.last, [&](Offset first, Offset last) {
-    if (orphans_.lower(first)->value == stream) mine.push_back({first, last});
-  });
-  for (const OffsetRange& each : mine) {
-    orphans_.cut(each.first, each.last);
+  for (const OffsetRange& each : locks_.take_orphans(stream, range)) {
     if (!is_done) continue;
     removed_.cut(each.first, each.last);
     limit_removed();
