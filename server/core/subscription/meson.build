@@ -18,6 +18,7 @@ subscription_core_sources = files(
   'output_rules.cc',
   'rate_limit.cc',
   'retry_queue.cc',
+  'stream_table.cc',
   'subscription_core.cc',
   'subscription_core_filter.cc',
   'suspects.cc',

@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "protocol/base/injected_fault.h"
+#include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
 #include "server/core/batch/open_batch.h"
-#include "server/core/subscription/credit.h"
 #include "subscription_generated.h"
 
 namespace andyx::server {
@@ -27,16 +27,6 @@ std::vector<OffsetRange> ranges_of(const RangeMap<Nothing>& map) {
   return ranges;
 }
 
-Status check_credit(std::uint64_t bytes, std::uint64_t messages) {
-  if (bytes > limits::kMaxCreditBytes || messages > limits::kMaxCreditMessages)
-    return fail(ErrorCode::kCreditOverflow,
-                "the consumer's credit (bytes: " + std::to_string(bytes) +
-                    ", messages: " + std::to_string(messages) + ") exceeds the limit of " +
-                    std::to_string(limits::kMaxCreditBytes) + " bytes and " +
-                    std::to_string(limits::kMaxCreditMessages) + " messages");
-  return {};
-}
-
 constexpr std::uint64_t kMaxDelayUs = limits::kMaxRedeliveryDelayMs * 1'000;
 
 std::string describe(const OffsetRange& range) {
@@ -50,11 +40,6 @@ bool settles(AnswerKind kind) {
 // Returns true if the consumer is done with the message, so that the answer counts even if it is
 // late.
 bool is_final(AnswerKind kind) { return settles(kind) || kind == AnswerKind::dead_letter; }
-
-std::uint32_t unconfirmed_acks_of(const DeliveryPolicy& policy) {
-  return policy.max_unconfirmed_acks == 0 ? limits::kDefaultUnconfirmedAcks
-                                          : policy.max_unconfirmed_acks;
-}
 
 // Half of the bound, so that delivery can go on and close the gaps.
 Status check_ranges_ahead(std::size_t ranges) {
@@ -118,7 +103,7 @@ struct SubscriptionCore::Rare {
 struct SubscriptionCore::Take {
   const Batch& batch;
   Now now;
-  std::uint64_t id;
+  StreamTable::Offer offer;
   std::vector<DeliveredRange>& out;
   std::size_t first_range;  // of this take in `out`
   Taken taken = {};
@@ -138,13 +123,6 @@ const SubscriptionCore::Rare& SubscriptionCore::rare() const {
 SubscriptionCore::Rare& SubscriptionCore::make_rare() {
   if (!rare_) rare_ = std::make_unique<Rare>();
   return *rare_;
-}
-
-template <typename Change>
-void SubscriptionCore::change_stream(Stream& stream, Change&& change) {
-  able_ -= stream.able();
-  change();
-  able_ += stream.able();
 }
 
 SubscriptionCore::SubscriptionCore(SubscriptionId id, protocol::SubscriptionType type,
@@ -379,27 +357,14 @@ CursorChange SubscriptionCore::totals() const {
 // ---- Settings ----
 
 void SubscriptionCore::set_policy(const DeliveryPolicy& policy) {
-  const bool new_timeout = policy.ack_timeout_ms != policy_.ack_timeout_ms;
+  streams_.follow_policy(policy_, policy);
   policy_ = policy;
-  for (Stream& stream : streams_) {
-    if (stream.inherits_limit) stream.max_deliveries = policy.max_deliveries;
-    const bool new_ack_limit = stream.pipeline && !stream.ack_limit.is_own &&
-                               stream.ack_limit.acks != unconfirmed_acks_of(policy);
-    const bool is_outdated = new_ack_limit || (new_timeout && stream.inherits_timeout);
-    if (!is_outdated || !stream.live()) continue;
-    change_stream(stream, [&] { stream.draining = stream.outdated = true; });
-    has_outdated_ = true;
-  }
-  if (new_timeout) streams_changed();
+  streams_changed();
 }
 
 std::vector<StreamId> SubscriptionCore::end_outdated() {
-  std::vector<StreamId> ended;
-  if (!has_outdated_) return ended;
-  for (const Stream& stream : streams_)
-    if (stream.outdated && stream.held == 0 && !stream.retired) ended.push_back(stream.id);
+  std::vector<StreamId> ended = streams_.find_outdated();
   for (const StreamId id : ended) detach(id, {});
-  has_outdated_ = std::ranges::any_of(streams_, &Stream::outdated);
   return ended;
 }
 
@@ -412,9 +377,7 @@ void SubscriptionCore::change_type(protocol::SubscriptionType type, protocol::Su
   changed.open(log_start_, committed_, now);
   changed.notes_.change_whole();
   changed.policy_ = policy_;
-  changed.attach_epoch_ = attach_epoch_;
-  changed.revoked_epoch_ = revoked_epoch_;
-  changed.retired_epoch_ = retired_epoch_;
+  changed.streams_ = std::move(streams_);  // for its epochs
   changed.next_ticket_ = next_ticket_;
   *this = std::move(changed);
 }
@@ -463,11 +426,7 @@ Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
                     ": the partition starts at offset " + std::to_string(log_start_) +
                     " and ends at offset " + std::to_string(committed_),
                 "Choose an offset within that range.");
-  std::vector<StreamId> ended;
-  for (const Stream& stream : streams_) ended.push_back(stream.id);
-  streams_.clear();
-  able_ = 0;
-  tester_ = 0;
+  std::vector<StreamId> ended = streams_.clear();
   fresh_.pending = redelivery_.pending = false;
   locks_.clear();
   retries_.clear();
@@ -493,54 +452,24 @@ Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
 
 Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
                                                             const StreamOptions& options, Now now) {
-  assert(stream != KeyOrder::kAnybody);
-  const bool superseded =
-      options.attach_epoch < attach_epoch_ && !injected(InjectedFault::kStaleAttachAccepted);
-  if (superseded || (options.attach_epoch <= retired_epoch_ && retired_epoch_ > 0))
-    return fail(ErrorCode::kStaleAttach,
-                "the partition has been reassigned: the consumer's attach epoch " +
-                    std::to_string(options.attach_epoch) + " is no longer valid");
-  if (auto fits = check_credit(options.credit_bytes, options.credit_messages); !fits)
-    return std::unexpected(std::move(fits.error()));
+  ANDYX_TRY(streams_.check(options));
   detach(stream, now);
   Attached attached;
   // The only consumer opens again when its connection broke, which may not be known here yet.
-  if (options.attach_epoch > attach_epoch_ || type_ != protocol::SubscriptionType::shared) {
+  if (options.attach_epoch > streams_.attach_epoch() ||
+      type_ != protocol::SubscriptionType::shared) {
     for (const Stream& older : streams_)
       if (!older.retired) attached.ended.push_back(older.id);
     for (const StreamId older : attached.ended) detach(older, now);
   }
-  assert(options.attach_epoch >= attach_epoch_);
-  attach_epoch_ = options.attach_epoch;
-  const auto place = std::lower_bound(streams_.begin(), streams_.end(), stream,
-                                      [](const Stream& s, StreamId id) { return s.id < id; });
-  Stream& added = *streams_.insert(
-      place, Stream{.id = stream,
-                    .attach_epoch = options.attach_epoch,
-                    .credit_bytes = static_cast<std::int64_t>(options.credit_bytes),
-                    .credit_messages = options.credit_messages,
-                    .ack_timeout_us = options.ack_timeout_us,
-                    .max_deliveries = options.max_deliveries,
-                    .draining = revoked_epoch_ > 0 && options.attach_epoch <= revoked_epoch_});
-  added.inherits_backoff = options.inherit;
-  added.inherits_timeout = options.inherit && options.ack_timeout_us == 0;
-  added.inherits_limit = options.inherit && options.max_deliveries == 0;
-  if (added.inherits_timeout) added.ack_timeout_us = std::uint64_t{policy_.ack_timeout_ms} * 1'000;
-  if (added.inherits_limit) added.max_deliveries = policy_.max_deliveries;
-  attached.ack_timeout_us = added.ack_timeout_us;
-  attached.pipelined =
+  StreamOptions granted = options;
+  granted.pipelined = attached.pipelined =
       options.pipelined && resilient() && type_ != protocol::SubscriptionType::shared;
-  if (attached.pipelined) {
-    const std::uint32_t own = options.max_unconfirmed_acks;
-    added.ack_limit = {.acks = own > 0 ? own : unconfirmed_acks_of(policy_), .is_own = own > 0};
-    attached.max_unconfirmed_acks = added.ack_limit.acks;
-    added.pipeline.emplace(added.ack_limit.acks);
-    added.ack_timeout_us = 0;  // only the client knows when the application receives a message
-  } else if (options.adaptive) {
-    added.prefetch.emplace();
-    has_adaptive_ = true;
-  }
-  able_ += added.able();
+  Stream& added = streams_.add(stream, granted, policy_);
+  attached.ack_timeout_us = added.ack_timeout_us;
+  attached.max_unconfirmed_acks = added.ack_limit.acks;
+  // Only the client knows when the application receives a message of a pipelined stream.
+  if (attached.pipelined) added.ack_timeout_us = 0;
   streams_changed();
   attached.floor = answered_.floor();
   attached.committed = committed_;
@@ -548,17 +477,15 @@ Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
 }
 
 void SubscriptionCore::detach(StreamId stream, Now now) {
-  Stream* found = find_stream(stream);
+  Stream* found = streams_.find(stream);
   if (found == nullptr) return;
   give_back_all(*found, now);
-  if (stream == tester_) end_test();
-  able_ -= found->able();
-  streams_.erase(streams_.begin() + (found - streams_.data()));
+  streams_.remove(stream);
   streams_changed();
 }
 
 void SubscriptionCore::close(StreamId stream, std::span<const OffsetRange> in_hand, Now now) {
-  Stream* found = find_stream(stream);
+  Stream* found = streams_.find(stream);
   if (found == nullptr) return;
   RangeMap<Nothing> unseen;
   unseen.insert(0, committed_);
@@ -569,44 +496,28 @@ void SubscriptionCore::close(StreamId stream, std::span<const OffsetRange> in_ha
 
 Status SubscriptionCore::credit(StreamId stream, std::uint64_t bytes, std::uint64_t messages,
                                 Now now) {
-  Stream* found = find_stream(stream);
-  if (found == nullptr)
-    return fail(ErrorCode::kUnknownStream, "cannot add credit because the stream is not open");
-  if (auto fits = check_credit(bytes, messages); !fits) return fits;
-  const std::int64_t sum = found->credit_bytes + static_cast<std::int64_t>(bytes);
-  if (auto fits = check_credit(static_cast<std::uint64_t>(std::max<std::int64_t>(sum, 0)),
-                               found->credit_messages + messages);
-      !fits)
-    return fits;
-  change_stream(*found, [&] {
-    found->credit_bytes = sum;
-    found->credit_messages += messages;
-    if (found->prefetch) found->prefetch->taken(messages, now.steady_us);
-  });
-  return {};
+  return streams_.add_credit(stream, bytes, messages, now.steady_us);
 }
 
 // A consumer that the limit holds back pauses at least once in two round trips and a sync.
 void SubscriptionCore::ack_limit_reached(StreamId stream, Now now) {
   constexpr TimeUs kReportedForUs = 5'000'000;
-  if (Stream* found = find_stream(stream)) found->paused_until_us = now.steady_us + kReportedForUs;
+  if (Stream* found = streams_.find(stream))
+    found->paused_until_us = now.steady_us + kReportedForUs;
 }
 
 void SubscriptionCore::pause(StreamId stream, bool paused) {
-  if (Stream* found = find_stream(stream)) change_stream(*found, [&] { found->paused = paused; });
+  if (Stream* found = streams_.find(stream))
+    streams_.change(*found, [&] { found->paused = paused; });
 }
 
 void SubscriptionCore::set_credit(StreamId stream, std::uint64_t messages) {
-  Stream& found = *find_stream(stream);
-  change_stream(found, [&] {
-    found.credit_messages = std::min(messages, limits::kMaxCreditMessages);
-    found.credit_bytes = messages == 0 ? 0 : static_cast<std::int64_t>(limits::kMaxCreditBytes);
-  });
+  streams_.set_credit(*streams_.find(stream), messages);
 }
 
 void SubscriptionCore::set_limits(StreamId stream, std::uint64_t ack_timeout_us,
                                   std::uint32_t max_deliveries, Backoff backoff) {
-  Stream& found = *find_stream(stream);
+  Stream& found = *streams_.find(stream);
   found.ack_timeout_us = ack_timeout_us;
   found.max_deliveries = max_deliveries;
   found.backoff = backoff;
@@ -624,51 +535,28 @@ bool SubscriptionCore::holds(StreamId stream, OffsetRange range) const {
 }
 
 void SubscriptionCore::revoke(std::uint64_t attach_epoch) {
-  revoked_epoch_ = std::max(revoked_epoch_, attach_epoch);
-  for (Stream& stream : streams_)
-    if (stream.attach_epoch <= attach_epoch) change_stream(stream, [&] { stream.draining = true; });
+  streams_.revoke(attach_epoch);
   streams_changed();
 }
 
 bool SubscriptionCore::drained(std::uint64_t attach_epoch) const {
-  return std::none_of(streams_.begin(), streams_.end(), [&](const Stream& stream) {
-    return stream.attach_epoch <= attach_epoch && stream.held > 0;
-  });
+  return streams_.is_drained(attach_epoch);
 }
 
 void SubscriptionCore::retire(std::uint64_t attach_epoch, Now now) {
-  retired_epoch_ = std::max(retired_epoch_, attach_epoch);
+  streams_.retire_epoch(attach_epoch);
   for (Stream& stream : streams_) {
     if (stream.attach_epoch > attach_epoch) continue;
     stream.owes |= stream.held > 0;
     give_back_all(stream, now);
-    change_stream(stream, [&] { stream.retired = true; });
+    streams_.change(stream, [&] { stream.retired = true; });
   }
   streams_changed();
 }
 
-std::vector<StreamId> SubscriptionCore::end_retired() {
-  std::size_t owing = 0;
-  for (const Stream& stream : streams_) owing += stream.retired && stream.owes;
-  std::vector<StreamId> ended;
-  std::erase_if(streams_, [&](const Stream& stream) {
-    if (!stream.retired || (stream.owes && owing <= limits::kMaxRetiredStreams)) return false;
-    owing -= stream.owes;
-    ended.push_back(stream.id);
-    return true;
-  });
-  return ended;
-}
+std::vector<StreamId> SubscriptionCore::end_retired() { return streams_.remove_retired(); }
 
-bool SubscriptionCore::attached(StreamId stream) const {
-  return const_cast<SubscriptionCore*>(this)->find_stream(stream) != nullptr;
-}
-
-SubscriptionCore::Stream* SubscriptionCore::find_stream(StreamId stream) {
-  const auto found = std::lower_bound(streams_.begin(), streams_.end(), stream,
-                                      [](const Stream& s, StreamId id) { return s.id < id; });
-  return found == streams_.end() || found->id != stream ? nullptr : &*found;
-}
+bool SubscriptionCore::attached(StreamId stream) const { return streams_.find(stream) != nullptr; }
 
 // Who takes part in the order of keys.
 void SubscriptionCore::streams_changed() {
@@ -685,14 +573,14 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
                                 std::span<const OffsetRange> ranges, std::uint64_t delay_us,
                                 Now now, std::string_view reason) {
   if (auto fits = check_answer(stream, kind, ranges, delay_us); !fits) return fits;
-  Stream& from = *find_stream(stream);
+  Stream& from = *streams_.find(stream);
   if (from.retired && !is_final(kind)) return {};
   const std::uint64_t held_before = from.held;
   if (kind == AnswerKind::unacknowledge) give_back(ranges, {.delay_us = delay_us}, now);
   if (kind == AnswerKind::dead_letter) reject(ranges, reason, now);
   if (kind == AnswerKind::give_back) return_unseen(from, ranges);
   if (kind == AnswerKind::give_back && from.prefetch)
-    change_stream(from, [&] { from.prefetch->given_back(held_before - from.held); });
+    streams_.change(from, [&] { from.prefetch->given_back(held_before - from.held); });
   for (const OffsetRange& range : ranges) {
     if (locks_.has_orphans() && kind != AnswerKind::extend)
       answer_orphans(stream, range, settles(kind));
@@ -719,7 +607,7 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
 Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
                                       std::span<const OffsetRange> ranges,
                                       std::uint64_t delay_us) const {
-  const Stream* from = const_cast<SubscriptionCore*>(this)->find_stream(stream);
+  const Stream* from = streams_.find(stream);
   if (from == nullptr)
     return fail(ErrorCode::kUnknownStream,
                 "cannot acknowledge messages because the stream is not open");
@@ -846,7 +734,7 @@ void SubscriptionCore::drop(Offset first, Offset last) {
     for (Offset offset = piece.first; offset <= piece.last; ++offset) keys_->forget(offset);
   };
   locks_.release({first, last}, [&](const LockTable::Entry& piece) {
-    find_stream(piece.value.stream)->held -= piece.last - piece.first + 1;
+    streams_.find(piece.value.stream)->held -= piece.last - piece.first + 1;
     forget(piece);
   });
   retries_.drop({first, last}, forget);
@@ -874,7 +762,7 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, const Fail
   std::vector<RangeMap<History>::Entry> before;
   std::vector<Offset> retried;  // where keys are in order
   const auto piece = [&](const LockTable::Entry& held) {
-    Stream& from = *find_stream(held.value.stream);
+    Stream& from = *streams_.find(held.value.stream);
     const StreamId avoid = failure.others_first ? from.id : 0;
     from.held -= held.last - held.first + 1;
     if (retries_.has_rare())
@@ -982,7 +870,7 @@ std::vector<Offset> SubscriptionCore::take_back_behind(std::vector<Offset> waiti
 // Whatever is held there waits for redelivery, uncounted.
 void SubscriptionCore::put_back(Offset first, Offset last, StreamId avoid) {
   locks_.release({first, last}, [&](const LockTable::Entry& held) {
-    find_stream(held.value.stream)->held -= held.last - held.first + 1;
+    streams_.find(held.value.stream)->held -= held.last - held.first + 1;
     wait({held.first, held.last}, avoid);
   });
 }
@@ -1080,31 +968,25 @@ bool SubscriptionCore::suspects_turn() const {
 
 // Who gets suspects now: the one that holds least. It gets nothing else until there are none.
 SubscriptionCore::Stream* SubscriptionCore::find_tester() {
-  Stream* tester = tester_ == 0 ? nullptr : find_stream(tester_);
-  if (tester != nullptr && locks_.holder(retries_.suspects().last_delivered()) == tester_)
+  Stream* tester = streams_.tester();
+  if (tester != nullptr && locks_.holder(retries_.suspects().last_delivered()) == tester->id)
     return tester;
   if (tester != nullptr && tester->ready() && suspects_turn()) return tester;
   end_test();
   if (!suspects_turn()) return nullptr;
-  tester = nullptr;
-  for (Stream& stream : streams_)
-    if (stream.able() && (tester == nullptr || stream.held < tester->held)) tester = &stream;
-  if (tester == nullptr) return nullptr;
-  tester_ = tester->id;
-  change_stream(*tester, [&] { tester->tests = true; });
-  streams_changed();
+  tester = streams_.choose_tester();
+  if (tester != nullptr) streams_changed();
   return tester;
 }
 
 void SubscriptionCore::end_test() {
-  if (tester_ == 0) return;
-  if (Stream* tester = find_stream(std::exchange(tester_, 0)))
-    change_stream(*tester, [&] { tester->tests = false; });
+  if (!streams_.has_tester()) return;
+  streams_.end_test();
   streams_changed();
 }
 
 std::optional<SubscriptionCore::Want> SubscriptionCore::next_suspect() {
-  if (tester_ == 0 && retries_.suspects().waiting().empty()) return std::nullopt;
+  if (!streams_.has_tester() && retries_.suspects().waiting().empty()) return std::nullopt;
   const Stream* tester = find_tester();
   if (tester == nullptr || tester->held > 0 || !tester->ready() || redelivery_.pending)
     return std::nullopt;
@@ -1122,7 +1004,7 @@ void SubscriptionCore::take_suspect(Offset offset, Take& take) {
   Stream* tester = find_tester();
   if (tester == nullptr || tester->held > 0 || !tester->ready()) return;
   if (keys_ && !keys_->alone(offset)) return;
-  tester->take = take.id;
+  tester->offer = take.offer.id;
   tester->taken = 0;
   retries_.edit_suspects().delivered(offset);
   if (keys_)
@@ -1211,8 +1093,7 @@ bool SubscriptionCore::in_order_blocked() const {
   if (!resilient()) return false;
   if (!retries_.later().empty() || !retries_.dead().empty()) return true;
   if (locks_.held().empty()) return false;
-  const Stream& holder =
-      *const_cast<SubscriptionCore*>(this)->find_stream(locks_.held().lower(0)->value.stream);
+  const Stream& holder = *streams_.find(locks_.held().lower(0)->value.stream);
   return !holder.pipeline || holder.waits_until_empty || holder.held >= holder.pipeline->size();
 }
 
@@ -1298,7 +1179,7 @@ std::optional<SubscriptionCore::Want> SubscriptionCore::next_want() {
     if (look_ahead_full() || window() < 2) defer_backlog();
   }
   if (auto suspect = next_suspect()) return suspect;
-  if (able_ == 0) return std::nullopt;
+  if (streams_.able() == 0) return std::nullopt;
   catches_up_ = next_to_catch_up().has_value();
   const bool fresh = may_fetch_fresh();
   const auto redelivery = next_redelivery();
@@ -1334,45 +1215,6 @@ SubscriptionCore::Run SubscriptionCore::run_at(const Want& want) const {
   return run;
 }
 
-// What the stream may still get in this take.
-std::uint64_t SubscriptionCore::room(Stream& stream, const Take& take) const {
-  if (stream.take != take.id) {
-    stream.take = take.id;
-    stream.taken = stream.allowed = 0;
-    if (!stream.able()) return 0;
-    const auto by_bytes =
-        static_cast<std::uint64_t>(stream.credit_bytes) * take.batch.count / take.batch.size_bytes;
-    stream.allowed = std::min(stream.credit_messages, std::max<std::uint64_t>(by_bytes, 1));
-    if (stream.prefetch) stream.allowed = std::min(stream.allowed, stream.prefetch->room());
-    if (stream.pipeline)
-      stream.allowed =
-          std::min(stream.allowed, saturating_sub(stream.pipeline->size(), stream.held));
-  }
-  return stream.allowed - stream.taken;
-}
-
-// Round robin; `avoid` only when nobody else has room. An adaptive stream that holds messages
-// belongs to a busy worker, so the other streams go first.
-SubscriptionCore::Stream* SubscriptionCore::next_stream(const Take& take, StreamId avoid) {
-  if (able_ == 0) return nullptr;
-  Stream* last_choice = nullptr;
-  std::optional<std::size_t> busy;
-  for (std::size_t i = 0; i < streams_.size(); ++i) {
-    turn_ = (turn_ + 1) % streams_.size();
-    Stream& stream = streams_[turn_];
-    if (room(stream, take) == 0) continue;
-    if (stream.id == avoid)
-      last_choice = &stream;
-    else if (!stream.prefetch || stream.held == 0)
-      return &stream;
-    else if (!busy)
-      busy = turn_;
-  }
-  if (!busy) return last_choice;
-  turn_ = *busy;
-  return &streams_[turn_];
-}
-
 SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& batch, Now now,
                                                std::vector<DeliveredRange>& out) {
   Lane& lane = want.redelivery ? redelivery_ : fresh_;
@@ -1380,19 +1222,19 @@ SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& ba
   lane.pending = false;
   assert(batch.count > 0 && batch.size_bytes > 0);
   assert(batch.base_offset <= want.from && want.from - batch.base_offset < batch.count);
-  Take take{
-      .batch = batch, .now = now, .id = next_ticket_++, .out = out, .first_range = out.size()};
+  Take take{.batch = batch,
+            .now = now,
+            .offer = {.id = next_ticket_++, .count = batch.count, .size_bytes = batch.size_bytes},
+            .out = out,
+            .first_range = out.size()};
   if (const auto first = next_to_catch_up(); first && (!want.redelivery || want.from != *first))
     return {};
   if (want.redelivery && retries_.suspects().waiting().contains(want.from)) {
     take_suspect(want.from, take);
     return take.taken;
   }
-  for (std::size_t i = 0; has_adaptive_ && i < streams_.size(); ++i) {
-    Stream& stream = streams_[i];
-    if (stream.prefetch) change_stream(stream, [&] { stream.prefetch->advance(now.steady_us); });
-  }
-  if (able_ == 0 || in_order_blocked()) return {};
+  streams_.advance_prefetch(now.steady_us);
+  if (streams_.able() == 0 || in_order_blocked()) return {};
   // Messages may have been taken back while the batch was being read.
   if (resilient() && !retries_.waiting().empty() &&
       (!want.redelivery || want.from != next_in_order()))
@@ -1452,19 +1294,20 @@ void SubscriptionCore::take_fresh(Take& take) {
        known && known->first < end && pieces < kMaxPiecesCounted;
        known = answered_.next_range(known->last + 1), ++pieces)
     messages -= std::min(known->last + 1, end) - known->first;
-  const std::uint64_t share = messages / able_, more = messages % able_;
-  const std::size_t visits = share > 0 ? able_ : more;
-  std::size_t turn = turn_;
+  const std::uint64_t share = messages / streams_.able(), more = messages % streams_.able();
+  const std::size_t visits = share > 0 ? streams_.able() : more;
+  std::size_t turn = streams_.turn();
   for (std::uint64_t i = 0; i < visits && next_ < end && !take.full(); ++i) {
-    Stream* stream = next_stream(take, 0);
+    Stream* stream = streams_.next(take.offer, 0);
     if (stream == nullptr) break;
     const bool single = resilient() && !stream->pipeline;
-    const std::uint64_t quota = single ? 1 : std::min(share + (i < more), room(*stream, take));
-    if (i < more || single) turn = turn_;
+    const std::uint64_t quota =
+        single ? 1 : std::min(share + (i < more), StreamTable::room(*stream, take.offer));
+    if (i < more || single) turn = streams_.turn();
     take_fresh_for(*stream, quota, end, take);
     if (single) break;
   }
-  turn_ = turn;
+  streams_.set_turn(turn);
 }
 
 void SubscriptionCore::take_fresh_for(Stream& stream, std::uint64_t quota, Offset end, Take& take) {
@@ -1509,18 +1352,19 @@ void SubscriptionCore::take_waiting(Offset from, Take& take) {
        waiting != nullptr && waiting->first < take.end() && pieces < kMaxPiecesCounted;
        waiting = retries_.waiting().lower(waiting->last + 1), ++pieces)
     messages += std::min(waiting->last + 1, take.end()) - std::max(waiting->first, from);
-  const std::uint64_t chunk = (messages + able_ - 1) / able_;
+  const std::uint64_t chunk = (messages + streams_.able() - 1) / streams_.able();
   const auto* suspect = catches_up_ ? retries_.suspects().waiting().lower(from) : nullptr;
   const Offset end = std::min(take.end(), suspect == nullptr ? kNoOffset : suspect->first);
   redelivery_from_ = from;
   while (!take.full()) {
     const auto* waiting = retries_.waiting().lower(redelivery_from_);
     if (waiting == nullptr || waiting->first >= end) break;
-    Stream* stream = next_stream(take, waiting->value.avoid);
+    Stream* stream = streams_.next(take.offer, waiting->value.avoid);
     if (stream == nullptr) break;
     const Offset first = std::max(waiting->first, redelivery_from_);
     const bool single = resilient() && !stream->pipeline;
-    const std::uint64_t allowed = single ? 1 : std::min(chunk, room(*stream, take));
+    const std::uint64_t allowed =
+        single ? 1 : std::min(chunk, StreamTable::room(*stream, take.offer));
     std::optional<Offset> last = std::min({waiting->last, end - 1, first + allowed - 1});
     if (stream->pipeline) last = pipeline_last(*stream, first, *last);
     if (!last) break;
@@ -1536,10 +1380,6 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
   const TimeUs deadline_us = stream.ack_timeout_us == 0
                                  ? 0
                                  : take.now.steady_us + static_cast<TimeUs>(stream.ack_timeout_us);
-  const auto charge = [&] {
-    return static_cast<std::int64_t>(
-        credit_charge(take.batch.size_bytes, take.batch.count, stream.taken));
-  };
   Offset at = first;
   while (at <= last && !take.full()) {
     const auto* known = history_.lower(at);
@@ -1575,14 +1415,7 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
     const TimeUs first_us =
         piece.first_delivered_us > 0 ? piece.first_delivered_us : take.now.wall_us;
     locks_.lock({piece.first, piece.last}, {stream.id, first_us, deadline_us});
-    stream.held += messages;
-    change_stream(stream, [&] {
-      stream.credit_bytes += charge();
-      stream.taken += messages;
-      stream.credit_bytes -= charge();
-      stream.credit_messages -= messages;
-      if (stream.prefetch) stream.prefetch->delivered(messages, take.now.steady_us);
-    });
+    streams_.deliver(stream, take.offer, messages, take.now.steady_us);
     at = piece.last + 1;
   }
   return at;
@@ -1595,11 +1428,11 @@ void SubscriptionCore::take_fresh_keyed(Take& take) {
   const Offset end = std::min({take.end(), committed_, keys_->first_unread()});
   next_ = next_fresh();
   const std::uint64_t messages = next_ < end ? end - next_ : 0;
-  const std::uint64_t chunk =
-      std::max<std::uint64_t>((messages + able_ - 1) / std::max<std::size_t>(able_, 1), 1);
+  const std::uint64_t chunk = std::max<std::uint64_t>(
+      (messages + streams_.able() - 1) / std::max<std::size_t>(streams_.able(), 1), 1);
   Stream* anybody = nullptr;  // who gets what has no key, or a free exclusive one
   std::uint64_t left = 0;     // of the chunk
-  while (next_ < end && able_ > 0 && window() > 0 && !take.full()) {
+  while (next_ < end && streams_.able() > 0 && window() > 0 && !take.full()) {
     if (!take_fresh_keyed_one(take, chunk, left, anybody)) break;
     next_ = std::min(next_fresh(), committed_);
   }
@@ -1626,16 +1459,16 @@ bool SubscriptionCore::take_fresh_keyed_one(Take& take, std::uint64_t chunk, std
   std::optional<StreamId> target = KeyOrder::kAnybody;
   if (key != 0) target = keys_->blocked(key) ? std::nullopt : keys_->target(key);
   if (target == KeyOrder::kAnybody) {
-    if (left == 0 || room(*anybody, take) == 0) {
-      anybody = next_stream(take, 0);
+    if (left == 0 || StreamTable::room(*anybody, take.offer) == 0) {
+      anybody = streams_.next(take.offer, 0);
       left = chunk;
     }
     if (anybody == nullptr) return false;
     --left;
     stream = anybody;
   } else if (target) {
-    stream = find_stream(*target);
-    if (stream != nullptr && room(*stream, take) == 0) stream = nullptr;
+    stream = streams_.find(*target);
+    if (stream != nullptr && StreamTable::room(*stream, take.offer) == 0) stream = nullptr;
   }
   if (stream == nullptr) {
     if (look_ahead_full()) return false;
@@ -1684,7 +1517,7 @@ void SubscriptionCore::take_waiting_keyed(Offset from, Take& take) {
       continue;
     }
     const auto* waiting = retries_.waiting().lower(*at);
-    Stream* stream = take.full() ? nullptr : next_stream(take, waiting->value.avoid);
+    Stream* stream = take.full() ? nullptr : streams_.next(take.offer, waiting->value.avoid);
     if (stream == nullptr) {
       redelivery_from_ = std::min(redelivery_from_, *at);
       break;
@@ -1693,7 +1526,7 @@ void SubscriptionCore::take_waiting_keyed(Offset from, Take& take) {
   }
   for (Stream& stream : streams_) {
     for (auto at = next(stream.id, from); at; at = next(stream.id, *at + 1)) {
-      if (take.full() || room(stream, take) == 0) {
+      if (take.full() || StreamTable::room(stream, take.offer) == 0) {
         redelivery_from_ = std::min(redelivery_from_, *at);
         break;
       }
@@ -1709,8 +1542,8 @@ void SubscriptionCore::take_waiting_exclusive(Offset from, Take& take) {
   for (Offset at = keys_->first_unread(); from <= at && at < read_end; at = keys_->first_unread())
     keys_->read(at, key_of(take.batch, at), retries_.waiting().contains(at));
   const Offset end = std::min(take.end(), keys_->first_unread());
-  Stream* const stream = next_stream(take, 0);
-  while (stream != nullptr && room(*stream, take) > 0 && !take.full()) {
+  Stream* const stream = streams_.next(take.offer, 0);
+  while (stream != nullptr && StreamTable::room(*stream, take.offer) > 0 && !take.full()) {
     const Offset at = keys_->next_for(KeyOrder::kAnybody, from).value_or(kNoOffset);
     if (at >= end) break;
     emit_waiting_keyed(at, keys_->key_of(at), *stream, take);
@@ -2030,7 +1863,7 @@ std::string_view SubscriptionCore::blocked() const {
     if (later) return "waiting for the delay of an unacknowledged message";
     if (dead) return "waiting for the dead-letter topic";
   }
-  if (tester_ != 0 && able_ == 0)
+  if (streams_.has_tester() && streams_.able() == 0)
     return "a message over which consumers have ended is delivered alone";
   const bool fresh = next_fresh() < committed_ || next_deferred();
   const bool set_aside = keys_ && !(keys_->parked().empty() && keys_->deferred().ranges().empty());
@@ -2044,7 +1877,7 @@ std::string_view SubscriptionCore::blocked() const {
       !has_exclusive_keys() || next_redelivery_keyed() || (fresh && !look_ahead_full());
   if (needs_credit && !any([](const Stream& s) { return s.live() && s.has_credit(); }))
     return "the consumer has given no credit";
-  if (needs_credit && able_ == 0)
+  if (needs_credit && streams_.able() == 0)
     return "the connection of the consumer is congested, or over a quota";
   if (keys_ ? next_redelivery_keyed().has_value() : !retries_.waiting().empty()) return {};
   if (has_exclusive_keys() && rare().matured.offsets() >= limits::kMaxMatured)

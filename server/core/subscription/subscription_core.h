@@ -46,8 +46,8 @@
 #include "server/core/subscription/key_order.h"
 #include "server/core/subscription/lock_table.h"
 #include "server/core/subscription/offset_set.h"
-#include "server/core/subscription/pacing.h"
 #include "server/core/subscription/retry_queue.h"
+#include "server/core/subscription/stream_table.h"
 
 namespace andyx::protocol {  // of the generated headers, which are too heavy for everybody
 enum class SubscriptionType : std::uint8_t;
@@ -143,17 +143,7 @@ class SubscriptionCore {
 
   // --- Streams
 
-  struct StreamOptions {
-    std::uint64_t attach_epoch = 0;
-    std::uint64_t credit_bytes = 0;
-    std::uint64_t credit_messages = 0;
-    std::uint64_t ack_timeout_us = 0;  // given back when unanswered for so long; 0: never
-    std::uint32_t max_deliveries = 0;  // then to the dead-letter topic; 0: no end
-    bool inherit = false;    // use the policy's back-off, and its values for those above that are 0
-    bool pipelined = false;  // send ahead in mode resilient, unless the subscription is shared
-    bool adaptive = false;   // adapt the prefetch to the rate at which credit is returned
-    std::uint32_t max_unconfirmed_acks = 0;  // the consumer's own limit; 0: it has none
-  };
+  using StreamOptions = StreamTable::Options;
   struct Attached {
     Offset floor = 0;
     Offset committed = 0;
@@ -416,41 +406,7 @@ class SubscriptionCore {
   std::size_t streams() const { return streams_.size(); }
 
  private:
-  struct Stream {
-    StreamId id = 0;
-    std::uint64_t attach_epoch = 0;
-    std::int64_t credit_bytes = 0;
-    std::uint64_t credit_messages = 0;
-    std::uint64_t ack_timeout_us = 0;
-    std::uint64_t held = 0;  // messages
-    std::uint32_t max_deliveries = 0;
-    Backoff backoff{};  // unless it inherits one
-    bool paused = false;
-    bool draining = false;
-    bool retired = false;
-    bool owes = false;       // retired, and held something then
-    bool tests = false;      // gets suspects only, one at a time
-    std::uint64_t take = 0;  // of which the next two speak
-    std::uint64_t allowed = 0;
-    std::uint64_t taken = 0;
-    bool inherits_backoff = false, inherits_timeout = false, inherits_limit = false;
-    bool outdated = false;  // it is draining because a setting that it inherited has changed
-    std::optional<PipelineWindow> pipeline{};
-    AckLimit ack_limit{};        // of a pipelined stream
-    TimeUs paused_until_us = 0;  // steady: until then, the consumer counts as paused at that limit
-    bool waits_until_empty = false;  // pipelined: it holds, or is about to get, a message alone
-    std::optional<AdaptivePrefetch> prefetch{};
-
-    bool live() const { return !draining && !retired; }
-    bool has_credit() const {
-      return credit_bytes > 0 && credit_messages > 0 && (!prefetch || prefetch->room() > 0);
-    }
-    bool ready() const { return live() && !paused && has_credit(); }
-    bool able() const { return ready() && !tests; }
-    bool reached_limit(std::uint32_t failures) const {
-      return max_deliveries > 0 && failures >= max_deliveries;
-    }
-  };
+  using Stream = StreamTable::Stream;
   struct History {  // of messages delivered before and not answered; durable
     std::uint32_t count = 0;
     TimeUs first_delivered_us = 0;
@@ -473,9 +429,6 @@ class SubscriptionCore {
   struct Rare;  // what most subscriptions never have
   struct Take;  // one take() under way
 
-  Stream* find_stream(StreamId stream);
-  template <typename Change>
-  void change_stream(Stream& stream, Change&& change);  // keeps able_
   void streams_changed();
   bool resilient() const;
   const Rare& rare() const;
@@ -540,8 +493,6 @@ class SubscriptionCore {
   bool may_fetch_fresh() const;
   std::optional<Offset> next_redelivery() const;
   bool share_is_due(Offset redelivery, bool fresh) const;
-  std::uint64_t room(Stream& stream, const Take& take) const;
-  Stream* next_stream(const Take& take, StreamId avoid);
   bool due(const Batch& batch, Offset offset) const;
   bool is_cancelled(Offset offset) const { return count_cancelled(offset, offset + 1) > 0; }
   std::uint64_t count_cancelled(Offset from, Offset to) const;
@@ -595,11 +546,7 @@ class SubscriptionCore {
   Offset next_ = 0;
   Offset log_start_ = 0;
   Offset committed_ = 0;
-  std::vector<Stream> streams_;  // by id
-  std::size_t able_ = 0;         // of these
-  StreamId tester_ = 0;          // likewise; 0: none
-  std::size_t turn_ = 0;         // round robin over streams_
-  std::uint64_t attach_epoch_ = 0, revoked_epoch_ = 0, retired_epoch_ = 0;
+  StreamTable streams_;
   Lane fresh_, redelivery_;
   std::uint64_t next_ticket_ = 1;
   Offset redelivery_from_ = 0;        // goes round, so that one message cannot starve the others
@@ -610,9 +557,7 @@ class SubscriptionCore {
   std::optional<std::uint64_t> not_due_;  // delayed messages, passed or not; nothing: not counted
   Offset not_due_end_ = 0;                // all of them are below it
   std::optional<Recount> recount_;
-  bool has_outdated_ = false;  // some stream may be outdated
-  bool has_adaptive_ = false;  // some stream may be adaptive
-  bool miscounted_ = false;    // the count of passed messages may be wrong
+  bool miscounted_ = false;  // the count of passed messages may be wrong
 
   std::vector<TakenBack> taken_back_;
   CursorNotes notes_;  // since the last take_change()
