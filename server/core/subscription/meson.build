@@ -19,6 +19,7 @@ subscription_core_sources = files(
   'rate_limit.cc',
   'retry_queue.cc',
   'stream_table.cc',
+  'due_jobs.cc',
   'subscription_core.cc',
   'subscription_core_filter.cc',
   'suspects.cc',

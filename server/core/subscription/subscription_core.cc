@@ -94,12 +94,6 @@ std::uint64_t saturating_sub(std::uint64_t from, std::uint64_t amount) {
 
 }  // namespace
 
-struct SubscriptionCore::Rare {
-  RangeMap<Nothing> matured;   // durable
-  RangeMap<Nothing> maturing;  // of these: not durable yet
-  std::uint64_t delayed = 0;
-};
-
 struct SubscriptionCore::Take {
   const Batch& batch;
   Now now;
@@ -114,16 +108,6 @@ struct SubscriptionCore::Take {
            taken.redeliveries >= kMaxRedeliveriesPerTake;
   }
 };
-
-const SubscriptionCore::Rare& SubscriptionCore::rare() const {
-  static const Rare kNone;
-  return rare_ ? *rare_ : kNone;
-}
-
-SubscriptionCore::Rare& SubscriptionCore::make_rare() {
-  if (!rare_) rare_ = std::make_unique<Rare>();
-  return *rare_;
-}
 
 SubscriptionCore::SubscriptionCore(SubscriptionId id, protocol::SubscriptionType type,
                                    protocol::SubscriptionMode mode, bool key_ordered,
@@ -142,9 +126,9 @@ bool SubscriptionCore::resilient() const { return mode_ == protocol::Subscriptio
 
 void SubscriptionCore::create(Offset start, DueKey due_cursor) {
   answered_.reset(start);
-  due_cursor_ = due_cursor;
+  due_.rewind(start, due_cursor);
   next_ = start_ = start;
-  cancelled_ = count_cancelled(start, kNoOffset);
+  cancelled_ = due_.count_cancelled(start, kNoOffset);
   notes_.change_whole();
 }
 
@@ -154,10 +138,11 @@ void SubscriptionCore::apply(const CursorChange& change) {
   if (injected(InjectedFault::kCursorStateNotCarried) && change.kind == CursorChange::Kind::kUpdate)
     return;
   // The floor of an update falls only if the record of a reset before it was corrupt.
-  if (change.kind == CursorChange::Kind::kState || change.floor < answered_.floor()) {
+  const bool replaces =
+      change.kind == CursorChange::Kind::kState || change.floor < answered_.floor();
+  if (replaces) {
     answered_.reset(change.floor);
     history_.clear();
-    rare_.reset();
     retries_ = {};
   } else {
     answered_.advance_floor(change.floor);
@@ -172,21 +157,15 @@ void SubscriptionCore::apply(const CursorChange& change) {
   replay_end_ = change.replay_end;
   if (change.kind == CursorChange::Kind::kState || !change.removed.empty()) removed_.clear();
   for (const OffsetRange& range : change.removed) removed_.insert(range.first, range.last);
-  due_cursor_ = change.due_cursor;
-  if (rare_ || change.delayed > 0) make_rare().delayed = change.delayed;
+  due_.apply(change, replaces);
   if (retries_.has_rare() || change.dead_lettered > 0 || !change.dead_round.empty())
     retries_.edit_dead().restore(change.dead_lettered, change.dead_round);
   for (const OffsetRange& range : change.answered) {
     answered_.add(range.first, range.last);
-    if (rare_) rare_->matured.cut(range.first, range.last);
-    forget_history(range.first, range.last);
-  }
-  for (const OffsetRange& range : change.matured) {
-    make_rare().matured.cut(range.first, range.last);
-    rare_->matured.insert(range.first, range.last);
+    forget_history(range.first, range.last, {});
   }
   for (const RedeliveryRange& range : change.redeliveries) apply_redelivery(range);
-  if (answered_.floor() > 0) forget_history(0, answered_.floor() - 1);
+  if (answered_.floor() > 0) forget_history(0, answered_.floor() - 1, due_.matured());
   next_ = answered_.floor();
 }
 
@@ -194,9 +173,7 @@ void SubscriptionCore::redeliver_from(Offset offset, DueKey due_removed) {
   assert(streams_.empty());
   next_ = std::min(std::max(offset, start_), answered_.floor());
   answered_.reset(next_);
-  due_cursor_ = std::max(due_cursor_, due_removed);
-  make_rare().delayed = 0;
-  rare_->matured.cut(next_, kNoOffset);
+  due_.rewind(next_, due_removed);
   notes_.change_whole();
 }
 
@@ -221,16 +198,16 @@ void SubscriptionCore::apply_redelivery(const RedeliveryRange& range) {
     set(at, last);
     at = answered_.next_missing(last + 1);
   }
-  rare().matured.for_each_in(range.first, range.last, set);
+  due_.matured().for_each_in(range.first, range.last, set);
   retries_.dead().round().for_each_in(range.first, range.last, set);
 }
 
 // But for what is unanswered there: matured, or on its way to the dead-letter topic.
-void SubscriptionCore::forget_history(Offset first, Offset last) {
+void SubscriptionCore::forget_history(Offset first, Offset last, const RangeMap<Nothing>& matured) {
   std::vector<RangeMap<History>::Entry> kept;
   history_.cut(first, last, [&](const RangeMap<History>::Entry& entry) {
     const auto keep = [&](Offset from, Offset to) { kept.push_back({from, to, entry.value}); };
-    rare().matured.for_each_in(entry.first, entry.last, keep);
+    matured.for_each_in(entry.first, entry.last, keep);
     retries_.dead().round().for_each_in(entry.first, entry.last, keep);
   });
   for (const auto& entry : kept) {
@@ -245,9 +222,9 @@ void SubscriptionCore::raise_floor(Offset floor) {
   if (floor == 0) return;
   note_removal(0, floor - 1);
   drop(0, floor - 1);
-  std::uint64_t expired = rare_ ? settle_matured(0, floor - 1) : 0;
+  std::uint64_t expired = settle_matured(0, floor - 1);
   if (expired > 0) notes_.change();
-  forget_history(0, floor - 1);
+  forget_history(0, floor - 1, due_.matured());
   if (floor > answered_.floor()) {
     const Offset from = answered_.floor();
     const std::uint64_t cancelled = count_unpassed_cancelled(floor);
@@ -270,12 +247,12 @@ void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
   }
   const bool ahead = answered_.floor() > committed || replay_end_ > committed ||
                      answered_.next_range(committed) || history_.lower(committed) != nullptr ||
-                     rare().matured.lower(committed) != nullptr ||
+                     due_.matured().lower(committed) != nullptr ||
                      retries_.dead().round().lower(committed) != nullptr;
   if (ahead) {
     answered_.cut(committed);
     history_.cut(committed, kNoOffset);
-    if (rare_) rare_->matured.cut(committed, kNoOffset);
+    due_.remove({committed, kNoOffset}, [](const auto&) {});
     if (retries_.has_rare()) retries_.edit_dead().cut_round(committed);
     start_ = std::min(start_, committed);
     replay_end_ = std::min(replay_end_, committed);
@@ -294,7 +271,7 @@ void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
   queue_dead_letters(0, kNoOffset);
   retries_.dead().round().for_each(
       [&](const auto& entry) { retries_.drop({entry.first, entry.last}, [](const auto&) {}); });
-  RangeMap<Nothing> matured = rare().matured;
+  RangeMap<Nothing> matured = due_.matured();
   const auto exclude = [&](Offset first, Offset last) { matured.cut(first, last); };
   retries_.dead().for_each_in(0, kNoOffset - 1, exclude);
   if (keys_)
@@ -313,7 +290,7 @@ std::optional<CursorChange> SubscriptionCore::take_change() {
   if (notes.whole() || (notes.has_removed() && removed_.empty())) return state();
   CursorChange update = totals();
   if (notes.has_removed()) update.removed = ranges_of(removed_);
-  notes.move_to(update, rare().matured, retries_.dead().round());
+  notes.move_to(update, due_.matured(), retries_.dead().round());
   return update;
 }
 
@@ -323,7 +300,7 @@ CursorChange SubscriptionCore::state() const {
   CursorChange whole = totals();
   whole.kind = CursorChange::Kind::kState;
   if (!injected(InjectedFault::kSnapshotWithoutRanges)) whole.answered = answered_.ranges();
-  whole.matured = ranges_of(rare().matured);
+  whole.matured = ranges_of(due_.matured());
   whole.removed = ranges_of(removed_);
   whole.redeliveries.reserve(history_.size());
   history_.for_each([&](const RangeMap<History>::Entry& entry) {
@@ -341,8 +318,8 @@ CursorChange SubscriptionCore::totals() const {
           .answered = {},
           .redeliveries = {},
           .start = start_,
-          .due_cursor = due_cursor_,
-          .delayed = rare().delayed,
+          .due_cursor = due_.cursor(),
+          .delayed = due_.passed(),
           .matured = {},
           .dead_lettered = retries_.dead().sequence(),
           .dead_round = ranges_of(retries_.dead().round()),
@@ -372,7 +349,7 @@ void SubscriptionCore::change_type(protocol::SubscriptionType type, protocol::Su
                                    bool key_ordered, Now now) {
   assert(streams_.empty());
   SubscriptionCore changed(id_, type, mode, key_ordered, key_look_ahead_, key_mode_);
-  changed.cancelled_set_ = cancelled_set_;
+  changed.due_.set_cancelled(due_.cancelled());
   changed.apply(state());
   changed.open(log_start_, committed_, now);
   changed.notes_.change_whole();
@@ -408,9 +385,9 @@ void SubscriptionCore::pass_compacted(OffsetRange range) {
 }
 
 void SubscriptionCore::pass_undelayed(OffsetRange range) {
-  const bool was_miscounted = miscounted_;
+  const bool was_miscounted = due_.is_miscounted();
   acknowledge(range);
-  miscounted_ = was_miscounted;
+  due_.set_miscounted(was_miscounted);
 }
 
 Status SubscriptionCore::may_acknowledge(std::span<const OffsetRange> ranges) const {
@@ -431,19 +408,14 @@ Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
   locks_.clear();
   retries_.clear();
   if (keys_) keys_->clear();
-  if (rare_) {
-    rare_->matured.clear();
-    rare_->maturing.clear();
-    rare_->delayed = 0;
-  }
-  not_due_.reset();
-  recount_.reset();
+  due_.rewind(0, {});
+  due_.forget_counts();
   const std::vector<OffsetRange> above = answered_.ranges();
   replay_end_ = std::max(replay_end_, above.empty() ? floor() : above.back().last + 1);
   removed_.cut(to, kNoOffset);
   answered_.reset(to);
-  forget_history(0, kNoOffset);
-  cancelled_ += count_cancelled(to, start_);
+  forget_history(0, kNoOffset, due_.matured());
+  cancelled_ += due_.count_cancelled(to, start_);
   next_ = start_ = to;
   streams_changed();
   notes_.change_whole();
@@ -708,10 +680,10 @@ std::uint64_t SubscriptionCore::settle(Offset first, Offset last) {
 std::uint64_t SubscriptionCore::settle_all(Offset first, Offset last) {
   std::uint64_t settled = answered_.add(first, last);
   const bool above = settled > 0;
-  if (rare_) settled += settle_matured(first, last);
+  settled += settle_matured(first, last);
   if (settled == 0) return 0;
   // A delayed message that is answered before delivery has come to it was never counted as passed.
-  if (above && last >= next_ && not_due_.value_or(1) > 0) miscounted_ = true;
+  if (above && last >= next_) due_.note_finished_early();
   drop(first, last);
   history_.cut(first, last);
   notes_.change();
@@ -720,11 +692,8 @@ std::uint64_t SubscriptionCore::settle_all(Offset first, Offset last) {
 }
 
 std::uint64_t SubscriptionCore::settle_matured(Offset first, Offset last) {
-  const std::uint64_t before = rare_->matured.offsets();
-  rare_->matured.cut(first, last,
+  return due_.remove({first, last},
                      [&](const auto& piece) { notes_.settled({piece.first, piece.last}); });
-  rare_->maturing.cut(first, last);
-  return before - rare_->matured.offsets();
 }
 
 // Takes first..last out of delivery, wherever they are.
@@ -825,7 +794,7 @@ void SubscriptionCore::queue_dead_letters(Offset first, Offset last) {
   history_.for_each_in(first, last, [&](Offset from, Offset to) {
     if (history_.lower(from)->value.dead_reason.empty()) return;
     drop(from, to);
-    if (rare_) rare_->maturing.cut(from, to);
+    due_.withhold({from, to});
     retries_.edit_dead().add(from, to);
   });
 }
@@ -1034,7 +1003,7 @@ void SubscriptionCore::advance(Now now) {
 // After a restart they may lie where fresh delivery has not come to yet: it will find them.
 void SubscriptionCore::become_due(Offset first, Offset last, StreamId avoid) {
   if (first < next_) wait({first, std::min(last, next_ - 1)}, avoid);
-  rare().matured.for_each_in(std::max(first, next_), last,
+  due_.matured().for_each_in(std::max(first, next_), last,
                              [&](Offset from, Offset to) { wait({from, to}, avoid); });
 }
 
@@ -1057,7 +1026,7 @@ Offset SubscriptionCore::next_fresh() const {
 }
 
 std::uint64_t SubscriptionCore::unanswered() const {
-  std::uint64_t messages = locks_.held().offsets() + retries_.offsets() + rare().maturing.offsets();
+  std::uint64_t messages = locks_.held().offsets() + retries_.offsets() + due_.maturing().offsets();
   if (keys_) messages += keys_->parked().offsets();
   return messages;
 }
@@ -1107,9 +1076,9 @@ Offset SubscriptionCore::next_in_order() const {
     if (waiting == nullptr) break;
     if (waiting->first > known->last) continue;
     const Offset failed = std::max(waiting->first, known->first);
-    if (rare().matured.contains(failed)) return failed;
-    while (rare().matured.contains(lowest)) {
-      const Offset after = rare().matured.lower(lowest)->last + 1;
+    if (due_.matured().contains(failed)) return failed;
+    while (due_.matured().contains(lowest)) {
+      const Offset after = due_.matured().lower(lowest)->last + 1;
       lowest = std::max(retries_.waiting().lower(after)->first, after);
     }
     break;
@@ -1268,17 +1237,15 @@ bool SubscriptionCore::due(const Batch& batch, Offset offset) const {
   const DueKey row = due_key_of(batch, offset);
   TimeUs append_time_us = 0;  // what was due when it was appended is not in the index
   std::memcpy(&append_time_us, batch.bytes.data() + batch::at::kAppendTime, sizeof append_time_us);
-  return row.at_us <= append_time_us || (row <= due_cursor_ && !is_cancelled(offset));
+  return row.at_us <= append_time_us || (row <= due_.cursor() && !due_.is_cancelled(offset));
 }
 
 // False: the answered set has no room for it.
 bool SubscriptionCore::pass(const Batch& batch, Offset first, Offset last) {
   if (!joins_answered(first, last) && window() < 2) return false;
-  for (Offset offset = first; recount_ && offset <= last; ++offset)
-    recount_->passed += recount_->covers(due_key_of(batch, offset)) && !is_cancelled(offset);
+  for (Offset offset = first; offset <= last; ++offset) due_.note_passed(due_key_of(batch, offset));
   answered_.add(first, last);
   history_.cut(first, last);
-  make_rare().delayed += last - first + 1 - count_cancelled(first, last + 1);
   notes_.answered({first, last}, floor());
   return true;
 }
@@ -1583,7 +1550,7 @@ void SubscriptionCore::defer_backlog() {
 bool SubscriptionCore::may_defer(Offset offset) const {
   if (keys_->parked().contains(offset)) return true;
   return retries_.waiting().contains(offset) && keys_->taken_back().contains(offset) &&
-         !history_.contains(offset) && !rare().matured.contains(offset) &&
+         !history_.contains(offset) && !due_.matured().contains(offset) &&
          keys_->taken_back().size() + retries_.suspects().doubts().size() <=
              2 * std::size_t{limits::kMaxAnsweredRanges};
 }
@@ -1624,98 +1591,40 @@ bool SubscriptionCore::splits_deferred(const OffsetRange& range, StreamId stream
 // ---- Delayed messages ----
 
 std::size_t SubscriptionCore::mature_room() const {
-  if (!rare().maturing.empty()) return 0;
-  const std::uint64_t matured = rare().matured.offsets();
+  if (!due_.maturing().empty()) return 0;
+  const std::uint64_t matured = due_.matured().offsets();
   if (matured >= limits::kMaxMatured) return 0;
   return std::min<std::uint64_t>(limits::kMaxMatured - matured, window());
 }
 
 void SubscriptionCore::mature(std::span<const DueKey> due, DueKey cursor) {
   assert(due.size() <= mature_room());
-  if (cursor <= due_cursor_) return;
-  for (const DueKey& entry : due) {
-    assert(entry <= cursor);
-    if (entry <= due_cursor_ || entry.offset < start_ || is_cancelled(entry.offset)) continue;
-    // Not passed: fresh delivery comes to it, after a restart also behind others that were.
-    if (!answered_.contains(entry.offset)) continue;
-    // Deleted: the recount that follows each deletion finds out whether it had been passed.
-    if (entry.offset < log_start_) continue;
-    Rare& rare = make_rare();
-    if (rare.delayed > 0) --rare.delayed;
-    if (recount_ && recount_->covers(entry) && recount_->passed > 0) --recount_->passed;
-    if (rare.matured.contains(entry.offset)) continue;
-    rare.matured.insert(entry.offset, entry.offset);
-    rare.maturing.insert(entry.offset, entry.offset);
-    notes_.matured(entry.offset);
-  }
-  due_cursor_ = cursor;
+  if (cursor <= due_.cursor()) return;
+  for (const Offset offset : due_.admit(due, cursor, due_scope())) notes_.matured(offset);
   notes_.change();
 }
 
 void SubscriptionCore::matured_durable() {
-  if (!rare_) return;
-  rare_->maturing.for_each([&](const auto& entry) {
+  due_.take_maturing().for_each([&](const auto& entry) {
     wait({entry.first, entry.last}, 0);
     if (keys_) keys_->add_unread(entry.first, entry.last);
   });
-  rare_->maturing.clear();
 }
 
 void SubscriptionCore::delayed_cancelled(DueKey row) {
-  assert(row > due_cursor_ && is_cancelled(row.offset));
   if (row.offset < start_) return;
-  const bool is_passed = answered_.contains(row.offset);
-  if (is_passed) make_rare().delayed = saturating_sub(rare().delayed, 1);
-  if (not_due_) not_due_ = saturating_sub(*not_due_, 1);
-  if (recount_ && recount_->covers(row)) {
-    recount_->not_due = saturating_sub(recount_->not_due, 1);
-    recount_->passed = saturating_sub(recount_->passed, is_passed ? 1 : 0);
-  }
+  due_.note_cancelled(row, answered_.contains(row.offset));
   ++cancelled_;
   notes_.change();
 }
 
-void SubscriptionCore::delayed_added(std::uint64_t messages, Offset end) {
-  not_due_end_ = std::max(not_due_end_, end);
-  if (not_due_) *not_due_ += messages;
-  if (recount_) recount_->not_due += messages;
-}
-
-void SubscriptionCore::delayed_became_due(std::span<const DueKey> rows, Offset end) {
-  if (!not_due_) return;
-  for (const DueKey& row : rows)
-    if (row.offset >= first_offset() && row.offset < end && *not_due_ > 0 &&
-        !is_cancelled(row.offset))
-      --*not_due_;
-}
-
-void SubscriptionCore::begin_recount(Offset end) {
-  recount_ = Recount{.end = end, .position = {}};
-  miscounted_ = false;
-}
-
-void SubscriptionCore::recount(std::span<const DueKey> rows, DueKey horizon) {
-  if (!recount_ || rows.empty()) return;
-  for (const DueKey& row : rows) {
-    if (row.offset < first_offset() || row.offset >= recount_->end || is_cancelled(row.offset))
-      continue;
-    recount_->not_due += row > horizon;
-    not_due_end_ = std::max(not_due_end_, row.offset + 1);
-    recount_->passed += row > due_cursor_ && answered_.contains(row.offset);
-  }
-  recount_->position = rows.back();
-}
-
 // Deleted messages that had not been passed were unanswered, so raise_floor() has counted them.
 void SubscriptionCore::end_recount() {
-  if (!recount_) return;
-  not_due_ = recount_->not_due;
-  if (recount_->passed != rare().delayed) {
-    expired_ += saturating_sub(rare().delayed, recount_->passed);
-    make_rare().delayed = recount_->passed;
-    notes_.change();
-  }
-  recount_.reset();
+  const std::uint64_t passed = due_.passed();
+  due_.end_recount();
+  if (due_.passed() == passed) return;
+  expired_ += saturating_sub(passed, due_.passed());
+  notes_.change();
 }
 
 // ---- Dead letters ----
@@ -1806,7 +1715,7 @@ SubscriptionCore::Stats SubscriptionCore::stats() const {
               .skipped = skipped_,
               .lost = lost_,
               .expired = expired_,
-              .delayed = not_due_.value_or(rare().delayed),
+              .delayed = due_.not_due(),
               .dead_lettered = retries_.dead().lettered(),
               .dead_waiting = retries_.dead().offsets(),
               .filtered = filtered_,
@@ -1815,13 +1724,13 @@ SubscriptionCore::Stats SubscriptionCore::stats() const {
   const Offset answered_end =
       stats.floor + stats.answered_above_floor + count_unpassed_cancelled(committed_);
   stats.lag = committed_ > answered_end ? committed_ - answered_end : 0;
-  stats.lag += rare().matured.offsets();
+  stats.lag += due_.matured().offsets();
   // The offsets behind an open transaction are not in the lag, so neither are their delayed ones.
   const std::uint64_t visible_delayed =
-      saturating_sub(stats.delayed, saturating_sub(not_due_end_, committed_));
+      saturating_sub(stats.delayed, saturating_sub(due_.not_due_end(), committed_));
   // Passed messages count as answered above. The count of those that are not due trails the clock
   // slightly, but whatever delivery is working on is certainly due.
-  stats.lag = std::max(saturating_sub(stats.lag + rare().delayed, visible_delayed),
+  stats.lag = std::max(saturating_sub(stats.lag + due_.passed(), visible_delayed),
                        std::min(stats.lag, unanswered()));
   for (const Stream& stream : streams_) {
     stats.credit_messages += stream.credit_messages;
@@ -1833,13 +1742,13 @@ SubscriptionCore::Stats SubscriptionCore::stats() const {
 
 Offset SubscriptionCore::oldest_unanswered() const {
   const Offset oldest = std::min(answered_.floor(), committed_);
-  const auto* matured = rare().matured.lower(0);
+  const auto* matured = due_.matured().lower(0);
   return matured == nullptr ? oldest : std::min(oldest, matured->first);
 }
 
 Offset SubscriptionCore::next_unanswered(Offset from) const {
   Offset next = answered_.next_missing(from);
-  if (const auto* matured = rare().matured.lower(from))
+  if (const auto* matured = due_.matured().lower(from))
     next = std::min(next, std::max(matured->first, from));
   return next < committed_ ? next : kNoOffset;
 }
@@ -1880,7 +1789,7 @@ std::string_view SubscriptionCore::blocked() const {
   if (needs_credit && streams_.able() == 0)
     return "the connection of the consumer is congested, or over a quota";
   if (keys_ ? next_redelivery_keyed().has_value() : !retries_.waiting().empty()) return {};
-  if (has_exclusive_keys() && rare().matured.offsets() >= limits::kMaxMatured)
+  if (has_exclusive_keys() && due_.matured().offsets() >= limits::kMaxMatured)
     return "look-ahead for key order is full";
   if (!fresh && later && locks_.held().empty())
     return "waiting for the delay of an unacknowledged message";

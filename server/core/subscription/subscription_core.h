@@ -43,6 +43,7 @@
 #include "protocol/base/shared_bytes.h"
 #include "server/core/base/range_map.h"
 #include "server/core/subscription/cursor_notes.h"
+#include "server/core/subscription/due_jobs.h"
 #include "server/core/subscription/key_order.h"
 #include "server/core/subscription/lock_table.h"
 #include "server/core/subscription/offset_set.h"
@@ -310,7 +311,7 @@ class SubscriptionCore {
   // Fresh delivery passes what the due index still has to bring: a message whose DueKey is behind
   // due_cursor(). So each comes once, and, as the index is read up to the wall clock, never early.
 
-  DueKey due_cursor() const { return due_cursor_; }  // the index is read behind it
+  DueKey due_cursor() const { return due_.cursor(); }  // the index is read behind it
   // Entries of the index that may be handed in now. 0 until the last ones are durable.
   std::size_t mature_room() const;
   // The entries of the index up to `cursor`, in order. What was passed is unanswered again; the
@@ -319,7 +320,7 @@ class SubscriptionCore {
   // The change of the last mature() is durable: what it brought may be delivered.
   void matured_durable();
   // A cancelled message is passed and never becomes due. The partition's set must outlive the core.
-  void set_cancelled(const CancelledSet& cancelled) { cancelled_set_ = &cancelled; }
+  void set_cancelled(const CancelledSet& cancelled) { due_.set_cancelled(&cancelled); }
   // Counts a message after the due cursor that has just been added to that set. A durable change.
   void delayed_cancelled(DueKey row);
 
@@ -328,15 +329,19 @@ class SubscriptionCore {
 
   // Returns the lowest offset that belongs to this subscription and is still in the log.
   Offset first_offset() const { return std::max(start_, log_start_); }
-  bool needs_recount() const { return !not_due_ || miscounted_; }
+  bool needs_recount() const { return due_.needs_recount(); }
   // Adds newly committed messages that are not due, and are below `end`.
-  void delayed_added(std::uint64_t messages, Offset end);
+  void delayed_added(std::uint64_t messages, Offset end) { due_.add_not_due(messages, end); }
   // Subtracts the rows below offset `end`.
-  void delayed_became_due(std::span<const DueKey> rows, Offset end);
+  void delayed_became_due(std::span<const DueKey> rows, Offset end) {
+    due_.became_due(rows, end, due_scope());
+  }
   // Starts to count the rows below offset `end`. A reset cancels the recount.
-  void begin_recount(Offset end);
+  void begin_recount(Offset end) { due_.begin_recount(end); }
   // Takes the next rows of the index; those after `horizon` are not due.
-  void recount(std::span<const DueKey> rows, DueKey horizon);
+  void recount(std::span<const DueKey> rows, DueKey horizon) {
+    due_.recount(rows, horizon, due_scope());
+  }
   // Replaces the counts. Passed messages that were not found have expired: a durable change.
   void end_recount();
 
@@ -418,21 +423,11 @@ class SubscriptionCore {
     bool pending = false;
     std::uint64_t ticket = 0;
   };
-  struct Recount {
-    Offset end = 0;
-    DueKey position;  // the last row that was counted
-    std::uint64_t not_due = 0, passed = 0;
-
-    // Returns true if the scan will not come to this row, so that changes must be counted directly.
-    bool covers(DueKey row) const { return row.offset >= end || row <= position; }
-  };
-  struct Rare;  // what most subscriptions never have
   struct Take;  // one take() under way
 
   void streams_changed();
   bool resilient() const;
-  const Rare& rare() const;
-  Rare& make_rare();
+  DueJobs::Scope due_scope() const { return {.answered = &answered_, .first = first_offset()}; }
 
   // Answers.
   Status check_answer(StreamId stream, protocol::AnswerKind kind,
@@ -477,7 +472,7 @@ class SubscriptionCore {
 
   // Durable state.
   void apply_redelivery(const RedeliveryRange& range);
-  void forget_history(Offset first, Offset last);
+  void forget_history(Offset first, Offset last, const RangeMap<Nothing>& matured);
   void raise_floor(Offset floor);
   CursorChange totals() const;
 
@@ -494,8 +489,6 @@ class SubscriptionCore {
   std::optional<Offset> next_redelivery() const;
   bool share_is_due(Offset redelivery, bool fresh) const;
   bool due(const Batch& batch, Offset offset) const;
-  bool is_cancelled(Offset offset) const { return count_cancelled(offset, offset + 1) > 0; }
-  std::uint64_t count_cancelled(Offset from, Offset to) const;
   std::uint64_t count_unpassed_cancelled(Offset end) const;
   Offset filter_fresh(const Batch& batch, OffsetRange range, LeftOut why);
   void leave_out(Offset first, Offset last, LeftOut why);
@@ -527,7 +520,6 @@ class SubscriptionCore {
   KeyOrder::Mode key_mode_;
   std::uint32_t key_look_ahead_;
   DeliveryPolicy policy_;
-  const CancelledSet* cancelled_set_ = nullptr;
 
   // Durable, with parts of Rare.
   OffsetSet answered_;
@@ -536,12 +528,11 @@ class SubscriptionCore {
   std::uint64_t ttl_expired_ = 0, cancelled_ = 0;
   Offset start_ = 0, replay_end_ = 0;
   RangeMap<Nothing> removed_;  // see CursorChange; limit_removed() bounds it
-  DueKey due_cursor_;
+  DueJobs due_;
 
   // Not durable.
   LockTable locks_;
   RetryQueue retries_;
-  std::unique_ptr<Rare> rare_;
   std::unique_ptr<KeyOrder> keys_;  // of ordered ones
   Offset next_ = 0;
   Offset log_start_ = 0;
@@ -554,10 +545,6 @@ class SubscriptionCore {
   // What a consumer of a unique or failover subscription held when it left goes before anything
   // else, to whoever comes next: all that waits from redelivery_from_ on, suspects too, in order.
   bool catches_up_ = false;
-  std::optional<std::uint64_t> not_due_;  // delayed messages, passed or not; nothing: not counted
-  Offset not_due_end_ = 0;                // all of them are below it
-  std::optional<Recount> recount_;
-  bool miscounted_ = false;  // the count of passed messages may be wrong
 
   std::vector<TakenBack> taken_back_;
   CursorNotes notes_;  // since the last take_change()

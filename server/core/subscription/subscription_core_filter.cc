@@ -11,7 +11,7 @@ Offset SubscriptionCore::filter_out(const Want& want, const Batch& batch,
   const Offset end = std::min({batch.base_offset + batch.count, batch.limit, committed_});
   assert(batch.base_offset <= want.from && want.from < batch.base_offset + batch.count);
   // Only messages that are due are settled, so the count of delayed messages stays correct.
-  const bool was_miscounted = miscounted_;
+  const bool was_miscounted = due_.is_miscounted();
   const auto settle_those_in = [this, why](const auto& map, OffsetRange range) {
     for (const auto* entry = map.lower(range.first);
          entry != nullptr && entry->first <= range.last;) {
@@ -42,7 +42,7 @@ Offset SubscriptionCore::filter_out(const Want& want, const Batch& batch,
       if (limit != kNoOffset) break;
     }
   }
-  miscounted_ = was_miscounted;
+  due_.set_miscounted(was_miscounted);
   // Otherwise, the end of their round would look like an answer ahead of delivery.
   if (why == LeftOut::kExpiredDeadLetter && !want.redelivery)
     next_ = std::min(next_fresh(), committed_);
@@ -104,28 +104,23 @@ bool SubscriptionCore::pass_not_due(const Batch& batch) {
 
 bool SubscriptionCore::pass_cancelled() {
   constexpr int kMaxPassedPerCall = 16'384;
-  if (cancelled_set_ == nullptr || cancelled_set_->empty()) return true;
+  if (!due_.has_cancelled()) return true;
   for (int passed = 0; passed < kMaxPassedPerCall; ++passed) {
     const Offset at = next_fresh();
-    if (at >= committed_ || !is_cancelled(at) || !joins_answered(at, at)) return true;
+    if (at >= committed_ || !due_.is_cancelled(at) || !joins_answered(at, at)) return true;
     answered_.add(at, at);
     notes_.answered({at, at}, floor());
   }
   return false;
 }
 
-std::uint64_t SubscriptionCore::count_cancelled(Offset from, Offset to) const {
-  if (cancelled_set_ == nullptr || cancelled_set_->empty()) return 0;
-  return cancelled_set_->count(from, to);
-}
-
 // Counts the cancelled messages below `end` that delivery has not passed. They are neither lag nor
 // a loss.
 std::uint64_t SubscriptionCore::count_unpassed_cancelled(Offset end) const {
-  std::uint64_t messages = count_cancelled(floor(), end);
+  std::uint64_t messages = due_.count_cancelled(floor(), end);
   for (auto passed = answered_.next_range(floor()); messages > 0 && passed && passed->first < end;
        passed = answered_.next_range(passed->last + 1))
-    messages -= count_cancelled(passed->first, std::min(passed->last + 1, end));
+    messages -= due_.count_cancelled(passed->first, std::min(passed->last + 1, end));
   return messages;
 }
 
