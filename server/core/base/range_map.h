@@ -127,6 +127,13 @@ class RangeMap {
       for (const Entry& entry : chunk) visit(entry);
   }
 
+  std::vector<OffsetRange> ranges() const {
+    std::vector<OffsetRange> all;
+    all.reserve(size_);
+    for_each([&](const Entry& entry) { all.push_back({entry.first, entry.last}); });
+    return all;
+  }
+
   // Calls visit(first, last) for what of it lies in first..last, ascending.
   template <typename Visit>
   void for_each_in(Offset first, Offset last, Visit&& visit) const {

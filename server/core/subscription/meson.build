@@ -20,6 +20,7 @@ subscription_core_sources = files(
   'retry_queue.cc',
   'stream_table.cc',
   'due_jobs.cc',
+  'cursor.cc',
   'subscription_core.cc',
   'subscription_core_filter.cc',
   'suspects.cc',

@@ -20,13 +20,6 @@ using protocol::AnswerKind;
 
 namespace {
 
-std::vector<OffsetRange> ranges_of(const RangeMap<Nothing>& map) {
-  std::vector<OffsetRange> ranges;
-  ranges.reserve(map.size());
-  map.for_each([&](const auto& range) { ranges.push_back({range.first, range.last}); });
-  return ranges;
-}
-
 constexpr std::uint64_t kMaxDelayUs = limits::kMaxRedeliveryDelayMs * 1'000;
 
 std::string describe(const OffsetRange& range) {
@@ -125,11 +118,10 @@ bool SubscriptionCore::resilient() const { return mode_ == protocol::Subscriptio
 // ---- Durable state: its changes, and its rebuilding ----
 
 void SubscriptionCore::create(Offset start, DueKey due_cursor) {
-  answered_.reset(start);
+  cursor_.start_at(start, unfinished());
   due_.rewind(start, due_cursor);
-  next_ = start_ = start;
-  cancelled_ = due_.count_cancelled(start, kNoOffset);
-  notes_.change_whole();
+  next_ = start;
+  cursor_.totals().cancelled = due_.count_cancelled(start, kNoOffset);
 }
 
 void SubscriptionCore::apply(const CursorChange& change) {
@@ -137,83 +129,26 @@ void SubscriptionCore::apply(const CursorChange& change) {
   assert(change.kind != CursorChange::Kind::kDeleted);
   if (injected(InjectedFault::kCursorStateNotCarried) && change.kind == CursorChange::Kind::kUpdate)
     return;
-  // The floor of an update falls only if the record of a reset before it was corrupt.
-  const bool replaces =
-      change.kind == CursorChange::Kind::kState || change.floor < answered_.floor();
-  if (replaces) {
-    answered_.reset(change.floor);
-    history_.clear();
-    retries_ = {};
-  } else {
-    answered_.advance_floor(change.floor);
-  }
-  skipped_ = change.skipped;
-  lost_ = change.lost;
-  expired_ = change.expired;
-  filtered_ = change.filtered;
-  ttl_expired_ = change.ttl_expired;
-  cancelled_ = change.cancelled;
-  start_ = change.start;
-  replay_end_ = change.replay_end;
-  if (change.kind == CursorChange::Kind::kState || !change.removed.empty()) removed_.clear();
-  for (const OffsetRange& range : change.removed) removed_.insert(range.first, range.last);
+  const bool replaces = cursor_.is_replaced_by(change);
+  if (replaces) retries_ = {};
   due_.apply(change, replaces);
   if (retries_.has_rare() || change.dead_lettered > 0 || !change.dead_round.empty())
     retries_.edit_dead().restore(change.dead_lettered, change.dead_round);
-  for (const OffsetRange& range : change.answered) {
-    answered_.add(range.first, range.last);
-    forget_history(range.first, range.last, {});
-  }
-  for (const RedeliveryRange& range : change.redeliveries) apply_redelivery(range);
-  if (answered_.floor() > 0) forget_history(0, answered_.floor() - 1, due_.matured());
-  next_ = answered_.floor();
+  cursor_.apply(change, unfinished());
+  next_ = cursor_.answered().floor();
 }
 
 void SubscriptionCore::redeliver_from(Offset offset, DueKey due_removed) {
   assert(streams_.empty());
-  next_ = std::min(std::max(offset, start_), answered_.floor());
-  answered_.reset(next_);
+  next_ = std::min(std::max(offset, cursor_.start()), cursor_.answered().floor());
+  cursor_.rewind(next_);
   due_.rewind(next_, due_removed);
-  notes_.change_whole();
 }
 
 void SubscriptionCore::skip_dead_letter_sequences(MainEpoch epoch) {
   assert(streams_.empty());
   retries_.edit_dead().skip_sequences(epoch);
-  notes_.change_whole();
-}
-
-// The first answer wins: what is answered has no redelivery. What has matured is not answered, nor
-// what is on its way to the dead-letter topic.
-void SubscriptionCore::apply_redelivery(const RedeliveryRange& range) {
-  const auto set = [&](Offset first, Offset last) {
-    history_.cut(first, last);
-    history_.insert(first, last,
-                    {range.count, range.first_delivered_us, range.due_us, range.dead_reason});
-  };
-  Offset at = answered_.next_missing(range.first);
-  while (at <= range.last) {
-    const auto known = answered_.next_range(at);
-    const Offset last = known ? std::min(range.last, known->first - 1) : range.last;
-    set(at, last);
-    at = answered_.next_missing(last + 1);
-  }
-  due_.matured().for_each_in(range.first, range.last, set);
-  retries_.dead().round().for_each_in(range.first, range.last, set);
-}
-
-// But for what is unanswered there: matured, or on its way to the dead-letter topic.
-void SubscriptionCore::forget_history(Offset first, Offset last, const RangeMap<Nothing>& matured) {
-  std::vector<RangeMap<History>::Entry> kept;
-  history_.cut(first, last, [&](const RangeMap<History>::Entry& entry) {
-    const auto keep = [&](Offset from, Offset to) { kept.push_back({from, to, entry.value}); };
-    matured.for_each_in(entry.first, entry.last, keep);
-    retries_.dead().round().for_each_in(entry.first, entry.last, keep);
-  });
-  for (const auto& entry : kept) {
-    history_.cut(entry.first, entry.last);  // it was matured and dead
-    history_.insert(entry.first, entry.last, entry.value);
-  }
+  cursor_.touch_all();
 }
 
 // The log begins here: nothing below is delivered any more. What was not answered there, nor on its
@@ -223,46 +158,36 @@ void SubscriptionCore::raise_floor(Offset floor) {
   note_removal(0, floor - 1);
   drop(0, floor - 1);
   std::uint64_t expired = settle_matured(0, floor - 1);
-  if (expired > 0) notes_.change();
-  forget_history(0, floor - 1, due_.matured());
-  if (floor > answered_.floor()) {
-    const Offset from = answered_.floor();
-    const std::uint64_t cancelled = count_unpassed_cancelled(floor);
-    expired += answered_.add(from, floor - 1) - cancelled;
+  if (const Offset from = cursor_.answered().floor(); floor > from) {
+    expired -= count_unpassed_cancelled(floor);
     retries_.dead().round().for_each_in(
         from, floor - 1, [&](Offset first, Offset last) { expired -= last - first + 1; });
-    notes_.change();
   }
-  expired_ += expired;
+  cursor_.totals().expired += expired + cursor_.finish_below(floor, unfinished());
 }
 
 void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
   assert(streams_.empty() && log_start <= committed);
   log_start_ = log_start;
   committed_ = committed;
-  if (injected(InjectedFault::kLatestEvaluatedAgain) && !notes_.changed() && floor() == start_ &&
-      answered_.range_count() == 0) {
-    start_ = committed;
-    answered_.reset(committed);
+  if (injected(InjectedFault::kLatestEvaluatedAgain) && !cursor_.has_change() &&
+      floor() == cursor_.start() && cursor_.answered().range_count() == 0) {
+    cursor_.start_at(committed, unfinished());
   }
-  const bool ahead = answered_.floor() > committed || replay_end_ > committed ||
-                     answered_.next_range(committed) || history_.lower(committed) != nullptr ||
+  const bool ahead = cursor_.answered().floor() > committed || cursor_.replay_end() > committed ||
+                     cursor_.answered().next_range(committed) ||
+                     cursor_.history().lower(committed) != nullptr ||
                      due_.matured().lower(committed) != nullptr ||
                      retries_.dead().round().lower(committed) != nullptr;
   if (ahead) {
-    answered_.cut(committed);
-    history_.cut(committed, kNoOffset);
+    cursor_.truncate(committed);
     due_.remove({committed, kNoOffset}, [](const auto&) {});
     if (retries_.has_rare()) retries_.edit_dead().cut_round(committed);
-    start_ = std::min(start_, committed);
-    replay_end_ = std::min(replay_end_, committed);
-    removed_.cut(committed, kNoOffset);
-    notes_.change_whole();
   }
-  next_ = answered_.floor();
+  next_ = cursor_.answered().floor();
   raise_floor(log_start);
-  next_ = answered_.floor();
-  history_.for_each([&](const RangeMap<History>::Entry& entry) {
+  next_ = cursor_.answered().floor();
+  cursor_.history().for_each([&](const RangeMap<Cursor::History>::Entry& entry) {
     const TimeUs left = entry.value.due_us == 0 ? 0 : entry.value.due_us - now.wall_us;
     if (left <= 0 || injected(InjectedFault::kBackoffForgotten)) return;
     constexpr auto kMost = static_cast<TimeUs>(limits::kMaxRedeliveryDelayMs) * 1'000;
@@ -285,50 +210,20 @@ void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
 }
 
 std::optional<CursorChange> SubscriptionCore::take_change() {
-  if (!notes_.changed()) return std::nullopt;
-  CursorNotes notes = std::exchange(notes_, {});
-  if (notes.whole() || (notes.has_removed() && removed_.empty())) return state();
-  CursorChange update = totals();
-  if (notes.has_removed()) update.removed = ranges_of(removed_);
-  notes.move_to(update, due_.matured(), retries_.dead().round());
-  return update;
+  if (!cursor_.has_change()) return std::nullopt;
+  return cursor_.take_change(begin_change(), unfinished());
 }
 
-void SubscriptionCore::change_lost() { notes_.change_whole(); }
+void SubscriptionCore::change_lost() { cursor_.touch_all(); }
 
-CursorChange SubscriptionCore::state() const {
-  CursorChange whole = totals();
-  whole.kind = CursorChange::Kind::kState;
-  if (!injected(InjectedFault::kSnapshotWithoutRanges)) whole.answered = answered_.ranges();
-  whole.matured = ranges_of(due_.matured());
-  whole.removed = ranges_of(removed_);
-  whole.redeliveries.reserve(history_.size());
-  history_.for_each([&](const RangeMap<History>::Entry& entry) {
-    whole.redeliveries.push_back({entry.first, entry.last, entry.value.first_delivered_us,
-                                  entry.value.count, entry.value.due_us, entry.value.dead_reason});
-  });
-  return whole;
-}
+CursorChange SubscriptionCore::state() const { return cursor_.state(begin_change(), unfinished()); }
 
-// What every change says in whole.
-CursorChange SubscriptionCore::totals() const {
+// Returns a change with the fields that the cursor does not know.
+CursorChange SubscriptionCore::begin_change() const {
   return {.subscription = id_,
-          .floor = answered_.floor(),
-          .skipped = skipped_,
-          .answered = {},
-          .redeliveries = {},
-          .start = start_,
           .due_cursor = due_.cursor(),
           .delayed = due_.passed(),
-          .matured = {},
-          .dead_lettered = retries_.dead().sequence(),
-          .dead_round = ranges_of(retries_.dead().round()),
-          .lost = lost_,
-          .expired = expired_,
-          .filtered = filtered_,
-          .ttl_expired = ttl_expired_,
-          .cancelled = cancelled_,
-          .replay_end = replay_end_};
+          .dead_lettered = retries_.dead().sequence()};
 }
 
 // ---- Settings ----
@@ -352,7 +247,7 @@ void SubscriptionCore::change_type(protocol::SubscriptionType type, protocol::Su
   changed.due_.set_cancelled(due_.cancelled());
   changed.apply(state());
   changed.open(log_start_, committed_, now);
-  changed.notes_.change_whole();
+  changed.cursor_.touch_all();
   changed.policy_ = policy_;
   changed.streams_ = std::move(streams_);  // for its epochs
   changed.next_ticket_ = next_ticket_;
@@ -372,7 +267,7 @@ void SubscriptionCore::log_start_advanced(Offset start) {
 void SubscriptionCore::lose(Offset first, Offset last) {
   if (first >= committed_) return;
   note_removal(first, last);
-  lost_ += settle(first, std::min(last, committed_ - 1));
+  cursor_.totals().lost += settle(first, std::min(last, committed_ - 1));
 }
 
 void SubscriptionCore::acknowledge(OffsetRange range) {
@@ -391,9 +286,11 @@ void SubscriptionCore::pass_undelayed(OffsetRange range) {
 }
 
 Status SubscriptionCore::may_acknowledge(std::span<const OffsetRange> ranges) const {
-  const auto separate = static_cast<std::size_t>(std::ranges::count_if(
-      ranges, [&](const OffsetRange& range) { return !joins_answered(range.first, range.last); }));
-  return separate == 0 ? Status{} : check_ranges_ahead(answered_.range_count() + separate);
+  const auto separate =
+      static_cast<std::size_t>(std::ranges::count_if(ranges, [&](const OffsetRange& range) {
+        return !cursor_.joins_answered(range.first, range.last);
+      }));
+  return separate == 0 ? Status{} : check_ranges_ahead(cursor_.answered().range_count() + separate);
 }
 
 Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
@@ -410,15 +307,10 @@ Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
   if (keys_) keys_->clear();
   due_.rewind(0, {});
   due_.forget_counts();
-  const std::vector<OffsetRange> above = answered_.ranges();
-  replay_end_ = std::max(replay_end_, above.empty() ? floor() : above.back().last + 1);
-  removed_.cut(to, kNoOffset);
-  answered_.reset(to);
-  forget_history(0, kNoOffset, due_.matured());
-  cancelled_ += due_.count_cancelled(to, start_);
-  next_ = start_ = to;
+  cursor_.totals().cancelled += due_.count_cancelled(to, cursor_.start());
+  cursor_.start_at(to, unfinished());
+  next_ = to;
   streams_changed();
-  notes_.change_whole();
   return ended;
 }
 
@@ -443,7 +335,7 @@ Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
   // Only the client knows when the application receives a message of a pipelined stream.
   if (attached.pipelined) added.ack_timeout_us = 0;
   streams_changed();
-  attached.floor = answered_.floor();
+  attached.floor = cursor_.answered().floor();
   attached.committed = committed_;
   return attached;
 }
@@ -462,7 +354,7 @@ void SubscriptionCore::close(StreamId stream, std::span<const OffsetRange> in_ha
   RangeMap<Nothing> unseen;
   unseen.insert(0, committed_);
   for (const OffsetRange& range : in_hand) unseen.cut(range.first, range.last);
-  return_unseen(*found, ranges_of(unseen));
+  return_unseen(*found, unseen.ranges());
   detach(stream, now);
 }
 
@@ -558,7 +450,7 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
       answer_orphans(stream, range, settles(kind));
     if (settles(kind)) {
       const std::uint64_t settled = settle_unless_late(range, stream);
-      if (kind == AnswerKind::skip) skipped_ += settled;
+      if (kind == AnswerKind::skip) cursor_.totals().skipped += settled;
     } else if (kind == AnswerKind::extend) {
       if (from.ack_timeout_us > 0 && from.held > 0)
         locks_.extend(stream, range, now.steady_us + static_cast<TimeUs>(from.ack_timeout_us));
@@ -617,8 +509,8 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
   }
   if (ahead == 0 || !is_final(kind)) return {};
   // A dead letter occupies a range of the history until it is stored.
-  const std::size_t marked = kind == AnswerKind::dead_letter ? history_.size() : 0;
-  return check_ranges_ahead(answered_.range_count() + marked + ahead);
+  const std::size_t marked = kind == AnswerKind::dead_letter ? cursor_.history().size() : 0;
+  return check_ranges_ahead(cursor_.answered().range_count() + marked + ahead);
 }
 
 Result<bool> SubscriptionCore::check_outputs(StreamId stream, Offset offset) const {
@@ -627,7 +519,7 @@ Result<bool> SubscriptionCore::check_outputs(StreamId stream, Offset offset) con
     return std::unexpected(std::move(fits.error()));
   if (next_unanswered(offset) != offset || retries_.dead().round().contains(offset)) {
     if (locks_.is_orphan_of(stream, offset)) return true;
-    if (!removed_.contains(offset)) return false;
+    if (!cursor_.removed().contains(offset)) return false;
     return fail(
         ErrorCode::kNotYours,
         "cannot accept outputs for offset " + std::to_string(offset) +
@@ -678,22 +570,18 @@ std::uint64_t SubscriptionCore::settle(Offset first, Offset last) {
 }
 
 std::uint64_t SubscriptionCore::settle_all(Offset first, Offset last) {
-  std::uint64_t settled = answered_.add(first, last);
-  const bool above = settled > 0;
+  std::uint64_t settled = cursor_.finish({first, last});
+  if (settled > 0 && last >= next_) due_.note_finished_early();
   settled += settle_matured(first, last);
-  if (settled == 0) return 0;
-  // A delayed message that is answered before delivery has come to it was never counted as passed.
-  if (above && last >= next_) due_.note_finished_early();
-  drop(first, last);
-  history_.cut(first, last);
-  notes_.change();
-  if (above) notes_.answered({first, last}, floor());
+  if (settled > 0) drop(first, last);
   return settled;
 }
 
+// A message in the current round of dead letters keeps its history until that round ends.
 std::uint64_t SubscriptionCore::settle_matured(Offset first, Offset last) {
-  return due_.remove({first, last},
-                     [&](const auto& piece) { notes_.settled({piece.first, piece.last}); });
+  return due_.remove({first, last}, [&](const auto& piece) {
+    cursor_.note_matured_finished({piece.first, piece.last}, unfinished());
+  });
 }
 
 // Takes first..last out of delivery, wherever they are.
@@ -728,7 +616,7 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, const Fail
   };
   const bool is_paused = now.wall_us < policy_.paused_until_us;
   const std::uint32_t counted = is_paused && failure.dead_reason.empty() ? 0 : 1;
-  std::vector<RangeMap<History>::Entry> before;
+  std::vector<RangeMap<Cursor::History>::Entry> before;
   std::vector<Offset> retried;  // where keys are in order
   const auto piece = [&](const LockTable::Entry& held) {
     Stream& from = *streams_.find(held.value.stream);
@@ -737,7 +625,9 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, const Fail
     if (retries_.has_rare())
       retries_.edit_suspects().trust(held.first, held.last);  // the consumer goes on
     before.clear();
-    history_.cut(held.first, held.last, [&](const auto& known) { before.push_back(known); });
+    cursor_.history().for_each_in(held.first, held.last, [&](Offset first, Offset last) {
+      before.push_back({first, last, cursor_.history().lower(first)->value});
+    });
     Offset at = held.first;
     const auto back = [&](Offset to, std::uint32_t count, TimeUs first_delivered_us) {
       if (at >= to) return;
@@ -775,24 +665,23 @@ void SubscriptionCore::reject(std::span<const OffsetRange> ranges, std::string_v
     if (keys_) keys_->taken_back().for_each_in(range.first, range.last, exclude);
   }
   give_back(ranges, {.backs_off = false, .dead_reason = reason}, now);
-  for (const OffsetRange& range : ranges_of(unheld)) {
+  for (const OffsetRange& range : unheld.ranges()) {
     if (next_unanswered(range.first) > range.last) continue;
     RedeliveryRange mark{range.first, range.last, now.wall_us, 1, 0, std::string(reason)};
-    if (const auto* known = history_.lower(range.first);
+    if (const auto* known = cursor_.history().lower(range.first);
         known != nullptr && known->first <= range.first) {
       mark.first_delivered_us = known->value.first_delivered_us;
       mark.count = known->value.count + (known->value.dead_reason.empty() ? 1 : 0);
     }
-    apply_redelivery(mark);
-    notes_.redelivery(mark);
+    cursor_.record_unless_finished(mark, unfinished());
     queue_dead_letters(range.first, range.last);
   }
 }
 
 // Queues the messages that the history marks as dead letters, so that they need no consumer.
 void SubscriptionCore::queue_dead_letters(Offset first, Offset last) {
-  history_.for_each_in(first, last, [&](Offset from, Offset to) {
-    if (history_.lower(from)->value.dead_reason.empty()) return;
+  cursor_.history().for_each_in(first, last, [&](Offset from, Offset to) {
+    if (cursor_.history().lower(from)->value.dead_reason.empty()) return;
     drop(from, to);
     due_.withhold({from, to});
     retries_.edit_dead().add(from, to);
@@ -869,9 +758,7 @@ void SubscriptionCore::first_before_others() {
 
 void SubscriptionCore::give_back_piece(const RedeliveryRange& piece, StreamId avoid,
                                        TimeUs due_us) {
-  history_.insert(piece.first, piece.last,
-                  {piece.count, piece.first_delivered_us, piece.due_us, piece.dead_reason});
-  notes_.redelivery(piece);
+  cursor_.record_failure(piece);
   const bool dead = !piece.dead_reason.empty();
   if (dead)
     retries_.edit_dead().add(piece.first, piece.last);
@@ -1011,12 +898,12 @@ void SubscriptionCore::become_due(Offset first, Offset last, StreamId avoid) {
 
 // Passes over what waits here since a restart; but keys of it have to be read.
 Offset SubscriptionCore::next_fresh() const {
-  Offset at = answered_.next_missing(next_);
+  Offset at = cursor_.answered().next_missing(next_);
   if (!retries_.has_rare()) return at;
   const auto skip = [&](const auto& map) {
     const auto* entry = map.lower(at);
     if (entry == nullptr || entry->first > at) return false;
-    at = answered_.next_missing(entry->last + 1);
+    at = cursor_.answered().next_missing(entry->last + 1);
     return true;
   };
   while (skip(retries_.dead().round()) || skip(retries_.dead().waiting()) ||
@@ -1043,17 +930,12 @@ bool SubscriptionCore::has_reachable_unanswered() const {
 // the simpler bound of one new range for each unanswered message allows more.
 std::uint64_t SubscriptionCore::window() const {
   const std::uint64_t open = unanswered();
-  const std::uint64_t free = saturating_sub(limits::kMaxAnsweredRanges, answered_.range_count());
+  const std::uint64_t free =
+      saturating_sub(limits::kMaxAnsweredRanges, cursor_.answered().range_count());
   const std::uint64_t deferred = keys_ ? keys_->deferred().ranges().size() : 0;
   const std::uint64_t room = std::max(free, saturating_sub(2 * free, deferred));
   if (room > open) return room - open;
   return has_reachable_unanswered() ? 0 : 1;  // the one at the floor never adds a range
-}
-
-// Returns true if answering first..last adds no range to the answered set.
-bool SubscriptionCore::joins_answered(Offset first, Offset last) const {
-  return first <= answered_.floor() || answered_.contains(first - 1) ||
-         answered_.contains(last + 1);
 }
 
 // Resilient: one message at a time, and nothing passes one that is not answered. On a pipelined
@@ -1070,8 +952,8 @@ bool SubscriptionCore::in_order_blocked() const {
 // messages that became due in the meantime. Apart from those, the order is that of the offsets.
 Offset SubscriptionCore::next_in_order() const {
   Offset lowest = retries_.waiting().lower(0)->first;
-  for (const auto* known = history_.lower(0); known != nullptr;
-       known = history_.lower(known->last + 1)) {
+  for (const auto* known = cursor_.history().lower(0); known != nullptr;
+       known = cursor_.history().lower(known->last + 1)) {
     const auto* waiting = retries_.waiting().lower(known->first);
     if (waiting == nullptr) break;
     if (waiting->first > known->last) continue;
@@ -1094,7 +976,7 @@ std::optional<Offset> SubscriptionCore::pipeline_last(Stream& stream, Offset fir
   if (retries_.suspects().tested_enough() && !retries_.suspects().doubts().empty())
     acquit_suspects();
   const Offset suspect = retries_.suspects().first_suspect({first, last});
-  const auto* failed = history_.lower(first);
+  const auto* failed = cursor_.history().lower(first);
   const Offset alone =
       std::min(suspect, failed == nullptr ? kNoOffset : std::max(failed->first, first));
   stream.waits_until_empty = alone == first;
@@ -1168,7 +1050,7 @@ void SubscriptionCore::fetch_failed(const Want& want) {
 
 SubscriptionCore::Run SubscriptionCore::run_at(const Want& want) const {
   Run run{.last = committed_ - 1};
-  if (const auto* known = history_.lower(want.from)) {
+  if (const auto* known = cursor_.history().lower(want.from)) {
     if (known->first <= want.from)
       run = {.last = known->last, .failures = known->value.count};
     else
@@ -1178,7 +1060,7 @@ SubscriptionCore::Run SubscriptionCore::run_at(const Want& want) const {
     const auto* waiting = retries_.waiting().lower(want.from);
     if (waiting != nullptr && waiting->first <= want.from)
       run.last = std::min(run.last, waiting->last);
-  } else if (const auto answered = answered_.next_range(want.from)) {
+  } else if (const auto answered = cursor_.answered().next_range(want.from)) {
     run.last = std::min(run.last, answered->first - 1);
   }
   return run;
@@ -1242,11 +1124,9 @@ bool SubscriptionCore::due(const Batch& batch, Offset offset) const {
 
 // False: the answered set has no room for it.
 bool SubscriptionCore::pass(const Batch& batch, Offset first, Offset last) {
-  if (!joins_answered(first, last) && window() < 2) return false;
+  if (!cursor_.joins_answered(first, last) && window() < 2) return false;
   for (Offset offset = first; offset <= last; ++offset) due_.note_passed(due_key_of(batch, offset));
-  answered_.add(first, last);
-  history_.cut(first, last);
-  notes_.answered({first, last}, floor());
+  cursor_.finish({first, last});
   return true;
 }
 
@@ -1257,9 +1137,9 @@ void SubscriptionCore::take_fresh(Take& take) {
   if (next_ >= end) return;
   std::uint64_t messages = end - next_;
   int pieces = 0;
-  for (auto known = answered_.next_range(next_);
+  for (auto known = cursor_.answered().next_range(next_);
        known && known->first < end && pieces < kMaxPiecesCounted;
-       known = answered_.next_range(known->last + 1), ++pieces)
+       known = cursor_.answered().next_range(known->last + 1), ++pieces)
     messages -= std::min(known->last + 1, end) - known->first;
   const std::uint64_t share = messages / streams_.able(), more = messages % streams_.able();
   const std::size_t visits = share > 0 ? streams_.able() : more;
@@ -1282,7 +1162,8 @@ void SubscriptionCore::take_fresh_for(Stream& stream, std::uint64_t quota, Offse
     const std::uint64_t allowed = std::min(quota, window());
     if (allowed == 0) return;
     Offset last = std::min(end - 1, next_ + allowed - 1);
-    if (const auto known = answered_.next_range(next_)) last = std::min(last, known->first - 1);
+    if (const auto known = cursor_.answered().next_range(next_))
+      last = std::min(last, known->first - 1);
     if (retries_.has_rare()) {
       last = std::min(last, retries_.dead().next(next_) - 1);
       if (const auto* later = retries_.later().lower(next_))
@@ -1349,7 +1230,7 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
                                  : take.now.steady_us + static_cast<TimeUs>(stream.ack_timeout_us);
   Offset at = first;
   while (at <= last && !take.full()) {
-    const auto* known = history_.lower(at);
+    const auto* known = cursor_.history().lower(at);
     DeliveredRange piece{.stream = stream.id, .first = at, .last = last};
     if (known != nullptr && known->first > at) {
       piece.last = std::min(last, known->first - 1);
@@ -1550,7 +1431,7 @@ void SubscriptionCore::defer_backlog() {
 bool SubscriptionCore::may_defer(Offset offset) const {
   if (keys_->parked().contains(offset)) return true;
   return retries_.waiting().contains(offset) && keys_->taken_back().contains(offset) &&
-         !history_.contains(offset) && !due_.matured().contains(offset) &&
+         !cursor_.history().contains(offset) && !due_.matured().contains(offset) &&
          keys_->taken_back().size() + retries_.suspects().doubts().size() <=
              2 * std::size_t{limits::kMaxAnsweredRanges};
 }
@@ -1562,7 +1443,7 @@ std::optional<Offset> SubscriptionCore::next_deferred() const {
 
 // The message at the floor always joins, so the backlog drains even if the answered set is full.
 bool SubscriptionCore::may_restore(Offset offset) const {
-  return !look_ahead_full() && (window() >= 2 || joins_answered(offset, offset));
+  return !look_ahead_full() && (window() >= 2 || cursor_.joins_answered(offset, offset));
 }
 
 // Parks the batch's messages of released keys; the redelivery lane delivers them.
@@ -1585,7 +1466,7 @@ bool SubscriptionCore::splits_deferred(const OffsetRange& range, StreamId stream
   const Offset first = std::max(deferred->first, range.first);
   const auto* late = keys_->taken_back().lower(first);
   if (late != nullptr && late->first <= first && late->value == stream) return false;
-  return !joins_answered(range.first, range.last);
+  return !cursor_.joins_answered(range.first, range.last);
 }
 
 // ---- Delayed messages ----
@@ -1600,8 +1481,8 @@ std::size_t SubscriptionCore::mature_room() const {
 void SubscriptionCore::mature(std::span<const DueKey> due, DueKey cursor) {
   assert(due.size() <= mature_room());
   if (cursor <= due_.cursor()) return;
-  for (const Offset offset : due_.admit(due, cursor, due_scope())) notes_.matured(offset);
-  notes_.change();
+  for (const Offset offset : due_.admit(due, cursor, due_scope())) cursor_.note_matured(offset);
+  cursor_.touch();
 }
 
 void SubscriptionCore::matured_durable() {
@@ -1612,10 +1493,10 @@ void SubscriptionCore::matured_durable() {
 }
 
 void SubscriptionCore::delayed_cancelled(DueKey row) {
-  if (row.offset < start_) return;
-  due_.note_cancelled(row, answered_.contains(row.offset));
-  ++cancelled_;
-  notes_.change();
+  if (row.offset < cursor_.start()) return;
+  due_.note_cancelled(row, cursor_.answered().contains(row.offset));
+  ++cursor_.totals().cancelled;
+  cursor_.touch();
 }
 
 // Deleted messages that had not been passed were unanswered, so raise_floor() has counted them.
@@ -1623,8 +1504,8 @@ void SubscriptionCore::end_recount() {
   const std::uint64_t passed = due_.passed();
   due_.end_recount();
   if (due_.passed() == passed) return;
-  expired_ += saturating_sub(passed, due_.passed());
-  notes_.change();
+  cursor_.totals().expired += saturating_sub(passed, due_.passed());
+  cursor_.touch();
 }
 
 // ---- Dead letters ----
@@ -1666,7 +1547,7 @@ std::optional<SubscriptionCore::Want> SubscriptionCore::oldest_want(bool redeliv
 
 bool SubscriptionCore::begin_dead_round() {
   if (retries_.dead().empty() || !retries_.edit_dead().begin_round()) return false;
-  notes_.change();
+  cursor_.touch();
   return true;
 }
 
@@ -1676,7 +1557,7 @@ std::optional<SubscriptionCore::DeadRound> SubscriptionCore::dead_round() const 
   retries_.dead().round().for_each([&](const auto& entry) {
     for (Offset offset = entry.first; offset <= entry.last; ++offset) {
       DeadLetter letter{.offset = offset};
-      const auto* known = history_.lower(offset);
+      const auto* known = cursor_.history().lower(offset);
       if (known != nullptr && known->first <= offset) {
         letter.deliveries = known->value.count;
         letter.first_delivered_us = known->value.first_delivered_us;
@@ -1694,33 +1575,32 @@ void SubscriptionCore::dead_round_done(std::uint64_t sequence) {
   if (round.empty()) return;
   round.for_each([&](const auto& entry) {
     settle_all(entry.first, entry.last);
-    history_.cut(entry.first, entry.last);  // also of what retention has taken meanwhile
+    cursor_.end_dead_round({entry.first, entry.last});
   });
-  notes_.change();
 }
 
 // ---- Views ----
 
 SubscriptionCore::Stats SubscriptionCore::stats() const {
   const std::uint64_t deferred = keys_ ? keys_->deferred().ranges().offsets() : 0;
-  Stats stats{.floor = answered_.floor(),
+  Stats stats{.floor = cursor_.answered().floor(),
               .committed = committed_,
-              .answered_above_floor = answered_.count_above_floor(),
+              .answered_above_floor = cursor_.answered().count_above_floor(),
               .in_flight = locks_.held().offsets(),
               .waiting_redelivery = retries_.waiting().offsets() +
                                     retries_.suspects().waiting().offsets() +
                                     retries_.later().offsets(),
               .set_aside = keys_ ? keys_->parked().offsets() + deferred : 0,
               .deferred = deferred,
-              .skipped = skipped_,
-              .lost = lost_,
-              .expired = expired_,
+              .skipped = cursor_.totals().skipped,
+              .lost = cursor_.totals().lost,
+              .expired = cursor_.totals().expired,
               .delayed = due_.not_due(),
               .dead_lettered = retries_.dead().lettered(),
               .dead_waiting = retries_.dead().offsets(),
-              .filtered = filtered_,
-              .ttl_expired = ttl_expired_,
-              .cancelled = cancelled_};
+              .filtered = cursor_.totals().filtered,
+              .ttl_expired = cursor_.totals().ttl_expired,
+              .cancelled = cursor_.totals().cancelled};
   const Offset answered_end =
       stats.floor + stats.answered_above_floor + count_unpassed_cancelled(committed_);
   stats.lag = committed_ > answered_end ? committed_ - answered_end : 0;
@@ -1741,13 +1621,13 @@ SubscriptionCore::Stats SubscriptionCore::stats() const {
 }
 
 Offset SubscriptionCore::oldest_unanswered() const {
-  const Offset oldest = std::min(answered_.floor(), committed_);
+  const Offset oldest = std::min(cursor_.answered().floor(), committed_);
   const auto* matured = due_.matured().lower(0);
   return matured == nullptr ? oldest : std::min(oldest, matured->first);
 }
 
 Offset SubscriptionCore::next_unanswered(Offset from) const {
-  Offset next = answered_.next_missing(from);
+  Offset next = cursor_.answered().next_missing(from);
   if (const auto* matured = due_.matured().lower(from))
     next = std::min(next, std::max(matured->first, from));
   return next < committed_ ? next : kNoOffset;

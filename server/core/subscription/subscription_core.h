@@ -42,7 +42,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/base/shared_bytes.h"
 #include "server/core/base/range_map.h"
-#include "server/core/subscription/cursor_notes.h"
+#include "server/core/subscription/cursor.h"
 #include "server/core/subscription/due_jobs.h"
 #include "server/core/subscription/key_order.h"
 #include "server/core/subscription/lock_table.h"
@@ -100,10 +100,10 @@ class SubscriptionCore {
 
   // What has changed durably since the last call, coalesced; nothing when nothing has.
   std::optional<CursorChange> take_change();
-  bool has_change() const { return notes_.changed(); }
+  bool has_change() const { return cursor_.has_change(); }
   // A change that was taken was not written: the next take_change() carries the whole state.
   void change_lost();
-  void touch() { notes_.change(); }  // makes take_change() return a change
+  void touch() { cursor_.touch(); }  // makes take_change() return a change
   CursorChange state() const;        // kState: the snapshot
 
   // --- Settings
@@ -140,7 +140,7 @@ class SubscriptionCore {
   // kOffsetOutOfRange outside [log start, committed].
   Result<std::vector<StreamId>> reset(Offset to);
   // Returns the end of the messages that a reset has made the subscription deliver again.
-  Offset replay_end() const { return replay_end_; }
+  Offset replay_end() const { return cursor_.replay_end(); }
 
   // --- Streams
 
@@ -286,8 +286,8 @@ class SubscriptionCore {
                     LeftOut why = LeftOut::kFiltered);
   // Returns true if the message is answered, or on its way to the dead-letter topic.
   bool is_left_out(Offset offset) const;
-  std::uint64_t filtered() const { return filtered_; }
-  std::uint64_t ttl_expired() const { return ttl_expired_; }
+  std::uint64_t filtered() const { return cursor_.totals().filtered; }
+  std::uint64_t ttl_expired() const { return cursor_.totals().ttl_expired; }
   // These let messages expire while no stream takes them. The first wants the oldest message of a
   // lane from `from` on. The second passes the next fresh messages, and returns false if the first
   // of them is due.
@@ -328,7 +328,7 @@ class SubscriptionCore {
   // knows only those that delivery has passed.
 
   // Returns the lowest offset that belongs to this subscription and is still in the log.
-  Offset first_offset() const { return std::max(start_, log_start_); }
+  Offset first_offset() const { return std::max(cursor_.start(), log_start_); }
   bool needs_recount() const { return due_.needs_recount(); }
   // Adds newly committed messages that are not due, and are below `end`.
   void delayed_added(std::uint64_t messages, Offset end) { due_.add_not_due(messages, end); }
@@ -366,7 +366,7 @@ class SubscriptionCore {
 
   // --- Views
 
-  std::uint64_t expired() const { return expired_; }  // as in stats()
+  std::uint64_t expired() const { return cursor_.totals().expired; }  // as in stats()
   std::uint64_t in_flight() const { return locks_.held().offsets(); }
   struct Stats {
     Offset floor = 0;
@@ -406,19 +406,12 @@ class SubscriptionCore {
   protocol::SubscriptionType type() const { return type_; }
   protocol::SubscriptionMode mode() const { return mode_; }
   bool has_exclusive_keys() const { return keys_ && key_mode_ == KeyOrder::Mode::kExclusive; }
-  Offset floor() const { return answered_.floor(); }
+  Offset floor() const { return cursor_.answered().floor(); }
   bool attached(StreamId stream) const;  // or retired
   std::size_t streams() const { return streams_.size(); }
 
  private:
   using Stream = StreamTable::Stream;
-  struct History {  // of messages delivered before and not answered; durable
-    std::uint32_t count = 0;
-    TimeUs first_delivered_us = 0;
-    TimeUs due_us = 0;
-    std::string dead_reason{};
-    bool operator==(const History&) const = default;
-  };
   struct Lane {
     bool pending = false;
     std::uint64_t ticket = 0;
@@ -427,7 +420,9 @@ class SubscriptionCore {
 
   void streams_changed();
   bool resilient() const;
-  DueJobs::Scope due_scope() const { return {.answered = &answered_, .first = first_offset()}; }
+  DueJobs::Scope due_scope() const {
+    return {.answered = &cursor_.answered(), .first = first_offset()};
+  }
 
   // Answers.
   Status check_answer(StreamId stream, protocol::AnswerKind kind,
@@ -454,8 +449,6 @@ class SubscriptionCore {
   void return_unseen(Stream& stream, std::span<const OffsetRange> ranges);
   void first_before_others();
   void note_removal(Offset first, Offset last);
-  void add_removed(Offset first, Offset last);
-  void limit_removed();
   void answer_orphans(StreamId stream, OffsetRange range, bool is_done);
   void become_due(Offset first, Offset last, StreamId avoid);
 
@@ -471,16 +464,16 @@ class SubscriptionCore {
   void take_suspect(Offset offset, Take& take);
 
   // Durable state.
-  void apply_redelivery(const RedeliveryRange& range);
-  void forget_history(Offset first, Offset last, const RangeMap<Nothing>& matured);
+  Cursor::Unfinished unfinished() const {
+    return {.matured = &due_.matured(), .dead_round = &retries_.dead().round()};
+  }
   void raise_floor(Offset floor);
-  CursorChange totals() const;
+  CursorChange begin_change() const;
 
   // Delivery.
   std::uint64_t unanswered() const;
   bool has_reachable_unanswered() const;
   std::uint64_t window() const;
-  bool joins_answered(Offset first, Offset last) const;
   std::optional<Offset> next_to_catch_up() const;
   bool in_order_blocked() const;
   Offset next_in_order() const;
@@ -521,16 +514,8 @@ class SubscriptionCore {
   std::uint32_t key_look_ahead_;
   DeliveryPolicy policy_;
 
-  // Durable, with parts of Rare.
-  OffsetSet answered_;
-  RangeMap<History> history_;
-  std::uint64_t skipped_ = 0, lost_ = 0, expired_ = 0, filtered_ = 0;
-  std::uint64_t ttl_expired_ = 0, cancelled_ = 0;
-  Offset start_ = 0, replay_end_ = 0;
-  RangeMap<Nothing> removed_;  // see CursorChange; limit_removed() bounds it
+  Cursor cursor_;
   DueJobs due_;
-
-  // Not durable.
   LockTable locks_;
   RetryQueue retries_;
   std::unique_ptr<KeyOrder> keys_;  // of ordered ones
@@ -547,7 +532,6 @@ class SubscriptionCore {
   bool catches_up_ = false;
 
   std::vector<TakenBack> taken_back_;
-  CursorNotes notes_;  // since the last take_change()
 };
 
 }  // namespace andyx::server

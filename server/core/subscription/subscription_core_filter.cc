@@ -53,45 +53,46 @@ Offset SubscriptionCore::filter_out(const Want& want, const Batch& batch,
 // A delayed message is filtered when it becomes due, because the due index would bring it back. A
 // dead letter that has not been written yet stays one. Returns where it has stopped, or kNoOffset.
 Offset SubscriptionCore::filter_fresh(const Batch& batch, OffsetRange range, LeftOut why) {
-  for (Offset at = answered_.next_missing(range.first); at <= range.last;) {
+  for (Offset at = cursor_.answered().next_missing(range.first); at <= range.last;) {
     if (at > range.first && window() <= 2) return at;
     Offset last = batch.delayed ? at : range.last;
-    if (const auto answered = answered_.next_range(at)) last = std::min(last, answered->first - 1);
+    if (const auto answered = cursor_.answered().next_range(at))
+      last = std::min(last, answered->first - 1);
     // A dead letter stays unanswered until it is stored, so each one needs room in the window.
     if (why == LeftOut::kExpiredDeadLetter)
       last = std::min(last, at + std::max<std::uint64_t>(window(), 3) - 3);
-    const auto* failed = history_.lower(at);
+    const auto* failed = cursor_.history().lower(at);
     const bool has_failed = failed != nullptr && failed->first <= at;
     if (failed != nullptr) last = std::min(last, has_failed ? failed->last : failed->first - 1);
     if (due(batch, at) && (!has_failed || failed->value.dead_reason.empty()))
       leave_out(at, last, why);
-    at = answered_.next_missing(last + 1);
+    at = cursor_.answered().next_missing(last + 1);
   }
   return kNoOffset;
 }
 
 // For dead letters, all of first..last must be unanswered.
 void SubscriptionCore::leave_out(Offset first, Offset last, LeftOut why) {
-  if (why != LeftOut::kFiltered) add_removed(first, last);
+  if (why != LeftOut::kFiltered) cursor_.set_removed({first, last}, true);
   if (why != LeftOut::kExpiredDeadLetter) {
-    (why == LeftOut::kFiltered ? filtered_ : ttl_expired_) += settle(first, last);
+    (why == LeftOut::kFiltered ? cursor_.totals().filtered : cursor_.totals().ttl_expired) +=
+        settle(first, last);
     return;
   }
   for (Offset at = first; at <= last;) {
     RedeliveryRange mark{.first = at, .last = last, .dead_reason = std::string(kExpiredReason)};
-    if (const auto* known = history_.lower(at); known != nullptr && known->first > at) {
+    if (const auto* known = cursor_.history().lower(at); known != nullptr && known->first > at) {
       mark.last = std::min(last, known->first - 1);
     } else if (known != nullptr) {
       mark.last = std::min(last, known->last);
       mark.first_delivered_us = known->value.first_delivered_us;
       mark.count = known->value.count;
     }
-    apply_redelivery(mark);
-    notes_.redelivery(mark);
+    cursor_.record_unless_finished(mark, unfinished());
     at = mark.last + 1;
   }
   queue_dead_letters(first, last);
-  ttl_expired_ += last - first + 1;
+  cursor_.totals().ttl_expired += last - first + 1;
 }
 
 bool SubscriptionCore::pass_not_due(const Batch& batch) {
@@ -107,9 +108,8 @@ bool SubscriptionCore::pass_cancelled() {
   if (!due_.has_cancelled()) return true;
   for (int passed = 0; passed < kMaxPassedPerCall; ++passed) {
     const Offset at = next_fresh();
-    if (at >= committed_ || !due_.is_cancelled(at) || !joins_answered(at, at)) return true;
-    answered_.add(at, at);
-    notes_.answered({at, at}, floor());
+    if (at >= committed_ || !due_.is_cancelled(at) || !cursor_.joins_answered(at, at)) return true;
+    cursor_.finish({at, at});
   }
   return false;
 }
@@ -118,8 +118,9 @@ bool SubscriptionCore::pass_cancelled() {
 // a loss.
 std::uint64_t SubscriptionCore::count_unpassed_cancelled(Offset end) const {
   std::uint64_t messages = due_.count_cancelled(floor(), end);
-  for (auto passed = answered_.next_range(floor()); messages > 0 && passed && passed->first < end;
-       passed = answered_.next_range(passed->last + 1))
+  for (auto passed = cursor_.answered().next_range(floor());
+       messages > 0 && passed && passed->first < end;
+       passed = cursor_.answered().next_range(passed->last + 1))
     messages -= due_.count_cancelled(passed->first, std::min(passed->last + 1, end));
   return messages;
 }
@@ -131,37 +132,18 @@ void SubscriptionCore::note_removal(Offset first, Offset last) {
   locks_.note_deleted({first, last});
   for (Offset at = next_unanswered(first); at <= last && at != kNoOffset;) {
     Offset to = at;  // A matured message is in the answered set.
-    if (!answered_.contains(at)) {
-      const auto answered = answered_.next_range(at);
+    if (!cursor_.answered().contains(at)) {
+      const auto answered = cursor_.answered().next_range(at);
       to = std::min(last, (answered ? answered->first : committed_) - 1);
     }
-    add_removed(at, to);
+    cursor_.set_removed({at, to}, true);
     at = next_unanswered(to + 1);
   }
 }
 
-void SubscriptionCore::add_removed(Offset first, Offset last) {
-  removed_.cut(first, last);
-  removed_.insert(first, last);
-  limit_removed();
-}
-
-// Joins the oldest ranges. A repeated acknowledgement between them then fails needlessly, but none
-// is confirmed wrongly.
-void SubscriptionCore::limit_removed() {
-  constexpr std::size_t kMaxRemovedRanges = 16;
-  while (removed_.size() > kMaxRemovedRanges) {
-    const Offset gap = removed_.lower(0)->last + 1;
-    removed_.insert(gap, removed_.lower(gap)->first - 1);
-  }
-  notes_.change_removed();
-}
-
 void SubscriptionCore::answer_orphans(StreamId stream, OffsetRange range, bool is_done) {
   for (const OffsetRange& each : locks_.take_orphans(stream, range)) {
-    if (!is_done) continue;
-    removed_.cut(each.first, each.last);
-    limit_removed();
+    if (is_done) cursor_.set_removed(each, false);
   }
 }
 
