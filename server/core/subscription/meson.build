@@ -22,6 +22,11 @@ subscription_core_sources = files(
   'due_jobs.cc',
   'cursor.cc',
   'subscription_core.cc',
+  'subscription_core_state.cc',
+  'subscription_core_streams.cc',
+  'subscription_core_answers.cc',
+  'subscription_core_delivery.cc',
+  'subscription_core_keys.cc',
   'subscription_core_filter.cc',
   'suspects.cc',
 )

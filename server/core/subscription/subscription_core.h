@@ -247,6 +247,11 @@ class SubscriptionCore {
     bool delayed = false;      // it has a deliver-at column
     Offset limit = kNoOffset;  // nothing is taken from this offset on
     const batch::OpenBatch* open = nullptr;  // if set, the keys come from it instead of `bytes`
+
+    // Returns the hash of a message's key, or 0 if it has none.
+    std::uint32_t key_of(Offset offset) const;
+    // Requires `delayed`.
+    DueKey due_key_of(Offset offset) const;
   };
   struct DeliveredRange {
     StreamId stream = 0;
