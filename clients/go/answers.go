@@ -30,7 +30,7 @@ const maxRangesPerAnswer = 10_000
 type answer struct {
 	kind    AnswerKind
 	delayMs uint32     // for AnswerUnacknowledge
-	reason  string     // for AnswerDeadLetter
+	reason  string     // for AnswerDeadLetter and AnswerUnacknowledge
 	outputs *outputSet // for AnswerAcknowledge; each call has its own, so it equals no other answer
 }
 
@@ -39,6 +39,8 @@ type answerGroup struct {
 	answer
 	ranges []wire.Range // in the order of arrival, joined with the last one where possible
 	given  uint64       // messages answered, counted as often as they were
+
+	isRefused bool // The server has rejected it, so it is not repeated on the next stream.
 }
 
 // answerQueue has the answers of one partition on their way to the server: neighbours are joined, order

@@ -73,7 +73,7 @@ func (a *attachment) subscribe() {
 	options := &a.consumer.options
 	attempt := a.attempt
 	kind, mode, queue := wireType(options.Type, options.Mode)
-	adoptType := options.Type == 0 && !options.ExactType
+	adoptType := (options.Type == 0 && !options.ExactType) || a.consumer.buffer.worker != nil // A worker adopts the key ordering.
 	adoptMode := options.Mode == 0 && !options.ExactMode && !queue
 	request := wire.Ask(protocol.BodySubscribe, a.consumer.topic, options.Subscription, kind, mode,
 		options.Start.field(), !options.NoCreate && !a.noRecreate, a.name, a.session, options.Priority, options.KeyOrdered, a.takeOver,

@@ -167,6 +167,9 @@ type ConsumerStats struct {
 // Consumer receives the messages of one subscription. It is safe for concurrent use. The server pushes messages up
 // to the prefetch limits, and they wait in the client for Poll or the Handler.
 //
+// A consumer can receive several messages of one key before you have answered the first, so processing them on
+// several goroutines breaks their order. Use Client.Work to run the jobs of a key-ordered queue concurrently.
+//
 // Call Acknowledge, Skip or Unacknowledge for every message. The API calls these responses "answers". Delivery is
 // at least once: a message whose acknowledgement was not confirmed may be redelivered.
 type Consumer struct{ impl *consumerImpl }
@@ -175,6 +178,11 @@ type Consumer struct{ impl *consumerImpl }
 // at most ClientOptions.RequestTimeout. After it has returned, the consumer reconnects automatically, however long
 // the servers are offline.
 func (c *Client) Subscribe(ctx context.Context, options ConsumerOptions) (*Consumer, error) {
+	return c.subscribe(ctx, options, nil)
+}
+
+// subscribe opens a plain consumer if worker is nil.
+func (c *Client) subscribe(ctx context.Context, options ConsumerOptions, worker *workerState) (*Consumer, error) {
 	if err := options.complete(); err != nil {
 		return nil, err
 	}
@@ -182,7 +190,11 @@ func (c *Client) Subscribe(ctx context.Context, options ConsumerOptions) (*Consu
 	if err != nil {
 		return nil, err
 	}
-	if options.Type == SubscriptionQueue {
+	if worker != nil {
+		if _, err := nodeWith(ctx, c.core, abilityWorkers, needsWorkers()); err != nil {
+			return nil, err
+		}
+	} else if options.Type == SubscriptionQueue {
 		if _, err := nodeWithQueues(ctx, c.core, "SubscriptionQueue"); err != nil {
 			return nil, err
 		}
@@ -190,11 +202,13 @@ func (c *Client) Subscribe(ctx context.Context, options ConsumerOptions) (*Consu
 	if err := c.prepareSubscribe(ctx, &options); err != nil {
 		return nil, err
 	}
+	c.warnOfSkippedJobs(ctx, &options)
 	impl := &consumerImpl{
 		core: c.core, options: options, topic: topic, streams: map[uint32]*stream{}, retries: map[uint32]streamRetry{}, refused: map[uint32]int{},
 	}
 	began, doWork := time.Now(), impl.doWork
 	impl.buffer.init(&impl.options, func() time.Duration { return time.Since(began) }, func() { impl.core.loop.post(doWork) })
+	impl.buffer.topic, impl.buffer.worker = &topic, worker
 	impl.links.user = impl
 	impl.attachment = newAttachment(impl)
 	_, failed := await(ctx, c.core, func(done func(struct{}, *Error)) {
@@ -300,7 +314,7 @@ func (c *Consumer) poll(ctx context.Context) (*MessageBatch, error) {
 		return nil, c.leave(ctx, err)
 	}
 	batch.progress, batch.life, batch.unreadable = out.progress, out.life, &buffer.unreadable
-	batch.controls = out.controls
+	batch.controls, batch.origin = out.controls, out.origin
 	return batch, nil
 }
 
@@ -362,7 +376,11 @@ func answerOf(kind AnswerKind, delay time.Duration) answer {
 }
 
 func deadLetterAnswer(reason string) answer {
-	return answer{kind: AnswerDeadLetter, reason: strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")}
+	return answer{kind: AnswerDeadLetter, reason: truncateReason(reason)}
+}
+
+func truncateReason(reason string) string {
+	return strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")
 }
 
 // Answer applies an answer to a range of offsets in one partition. If a message was already answered, the first
@@ -377,6 +395,12 @@ func (c *Consumer) answerRange(given answer, partition uint32, offsets OffsetRan
 
 // AnswerBatch applies an answer to all messages of a batch, except unread ones that were withdrawn from it.
 func (c *Consumer) AnswerBatch(kind AnswerKind, batch *MessageBatch, delay time.Duration) {
+	if buffer := &c.impl.buffer; buffer.checkOrigin(batch.origin) != nil {
+		buffer.mutex.Lock()
+		defer buffer.mutex.Unlock()
+		buffer.rejectsOrigin(batch.origin)
+		return
+	}
 	c.impl.buffer.answerRanges(answerOf(kind, delay), batch.partition, batch.answerable, &batch.life)
 	if late := batch.returnedButReadable(); late > 0 {
 		c.impl.buffer.mutex.Lock()
@@ -392,7 +416,7 @@ func (c *Consumer) AcknowledgeBatch(batch *MessageBatch) { c.AnswerBatch(AnswerA
 //
 // It returns ErrNotYours if an acknowledgement or skip since the previous flush came too late to count. The
 // message may then be redelivered, and the consumer remains usable. It returns ErrTimedOut if the server confirms
-// nothing for AnswerTimeout.
+// nothing for AnswerTimeout, and ErrBadArgument if it has ignored an answer to a job of another topic.
 func (c *Consumer) FlushAnswers(ctx context.Context) error {
 	return c.impl.buffer.flushAnswers(ctx).orNil()
 }
@@ -508,13 +532,18 @@ type consumerImpl struct {
 
 	attachTimer, reopenTimer, unseenTimer, overdueTimer, staleTimer, expiryTimer *timer
 
+	extendTimer   *timer // see job_runs.go
+	extendEveryMs int64  // its period; 0: not started
+
 	nextOutputWarningMs, nextDropWarningMs int64
+	notices                                noticeLog
 }
 
 func (c *consumerImpl) begin(done func(*Error)) {
 	c.onAttached = done
 	c.attachTimer, c.reopenTimer, c.unseenTimer = c.core.loop.timer(), c.core.loop.timer(), c.core.loop.timer()
 	c.overdueTimer, c.staleTimer, c.expiryTimer = c.core.loop.timer(), c.core.loop.timer(), c.core.loop.timer()
+	c.extendTimer, c.notices.timer = c.core.loop.timer(), c.core.loop.timer()
 	// Whoever has a consumer is not told that servers are away: it comes back with them.
 	timeout := c.core.options.RequestTimeout.Milliseconds()
 	c.attachTimer.start(timeout, func() {
@@ -530,7 +559,10 @@ func (c *consumerImpl) checkComplete() {
 		return
 	}
 	for partition, epoch := range c.assignment {
-		if stream := c.streams[partition]; stream == nil || !stream.isOpen || stream.epoch != epoch {
+		if c.buffer.worker != nil { // It starts without the partitions that are unavailable.
+			break
+		}
+		if stream := c.streams[partition]; stream == nil || !stream.isOpen || !stream.serves(epoch) {
 			return
 		}
 	}
@@ -550,10 +582,15 @@ func (c *consumerImpl) checkComplete() {
 
 // What the server and we know of the streams doesn't fit together.
 func (c *consumerImpl) startOver(reason *Error, retriable bool) {
-	if !c.ended {
-		c.dropStreams()
-		c.attachment.startOver(reason, retriable)
+	if c.ended {
+		return
 	}
+	if retriable && c.allStreamsTakeClaims() {
+		clear(c.refused)
+	} else {
+		c.dropStreams()
+	}
+	c.attachment.startOver(reason, retriable)
 }
 
 func (c *consumerImpl) dropStreams() {
@@ -582,6 +619,9 @@ func (c *consumerImpl) stop(reason *Error) {
 	c.overdueTimer.stop()
 	c.staleTimer.stop()
 	c.expiryTimer.stop()
+	c.extendTimer.stop()
+	c.notices.timer.stop()
+	c.logNotices(noticeCounts{})
 	c.buffer.fail(reason)
 	if done := c.onAttached; done != nil {
 		c.onAttached = nil
@@ -620,6 +660,9 @@ func (c *consumerImpl) doWork() {
 			stream.grantCredit()
 		}
 	}
+	if work.notices != (noticeCounts{}) {
+		c.logNotices(work.notices)
+	}
 	for ; work.received > 0; work.received-- {
 		c.options.OnReceived()
 	}
@@ -627,6 +670,9 @@ func (c *consumerImpl) doWork() {
 
 // watchAckTimeout starts the timer that a new stream needs for its ack timeout.
 func (c *consumerImpl) watchAckTimeout(rules streamRules) {
+	if c.buffer.worker != nil {
+		c.watchRuns(rules.ackTimeoutMs)
+	}
 	changed := c.ackTimeoutMs.Swap(rules.ackTimeoutMs) != rules.ackTimeoutMs
 	every := max(rules.ackTimeoutMs/looksPerAckTimeout, 1)
 	switch {
@@ -698,7 +744,7 @@ func (c *consumerImpl) applyAssignment() {
 		epoch, ours := c.assignment[stream.partition]
 		if !ours {
 			stream.retire()
-		} else if stream.epoch != epoch || stream.retiring {
+		} else if !stream.serves(epoch) || stream.retiring {
 			delete(c.streams, stream.partition)
 			stream.close(true, nil)
 		}
@@ -802,12 +848,13 @@ func (c *consumerImpl) streamRetired(s *stream) { c.forgetStream(s) }
 func (c *consumerImpl) streamRefused(s *stream, reason *Error) {
 	c.forgetStream(s)
 	// The next attachment will say what is ours.
+	isReset := s.takesClaims && reason.Code == ErrStaleAttach
 	if c.attachment.coordinator == nil {
-		s.end(true)
+		s.end(!isReset)
 		return
 	}
 	// What was given speaks of the past: after a reset these messages come again.
-	s.end(false)
+	s.end(s.takesClaims && !isReset)
 	c.refused[s.partition]++
 	if c.refused[s.partition] > refusalsBeforeAttach {
 		c.startOver(reason, true)

@@ -7,6 +7,8 @@
 //	producer, err := client.Producer(ctx, andyx.ProducerOptions{Topic: "orders"})
 //	delivered, err := producer.SendAndWait(ctx, andyx.OutMessage{Payload: []byte("one book")})
 //
+// To run the jobs of a queue, pass a handler to [Client.Work].
+//
 // All of these types are safe for concurrent use. The client finds the main (leader) of each partition,
 // follows failovers and reconnects automatically. By default, retries never store a message twice, and a
 // message is redelivered until it is acknowledged.

@@ -274,6 +274,9 @@ func (k *Keys) prepareWrite(call *keyCall, messages []KeyWrite, options KeyWrite
 
 // addMessage checks a message against the topic's limits, and appends it to a batch.
 func (c *core) addMessage(builder *batch.Builder, topic *wire.TopicMetadata, m OutMessage) *Error {
+	if err := m.applyDelay(); err != nil {
+		return err
+	}
 	if m.TTL != 0 {
 		if err := c.applyTTL(&m); err != nil {
 			return err

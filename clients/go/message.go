@@ -27,7 +27,8 @@ type Message struct {
 	FirstDeliveredUs int64  // the server's time of the first delivery; 0 unless redelivered
 	Cancelled        bool   // Its delayed delivery was cancelled, so only a read returns it.
 
-	life uint32 // of the partition at this consumer, when it was taken
+	life   uint32  // of the partition at this consumer, when it was taken
+	origin *string // the topic of a queue's job; nil for other messages
 }
 
 // Time returns TimeUs as a time.Time.
@@ -50,6 +51,7 @@ type MessageBatch struct {
 	err          *Error
 	progress     *batchProgress // nil: nobody wants to know
 	life         uint32
+	origin       *string                // as in Message
 	unreadable   *atomic.Pointer[Error] // nil: likewise
 	controls     *batchControls         // nil for a single message, and without a consumer
 	cancelled    []uint64               // ascending
@@ -186,7 +188,7 @@ func (b *MessageBatch) Next(m *Message) bool {
 		return b.stopAt(err)
 	}
 	m.Partition, m.Offset, m.life, m.AppendTimeUs = b.partition, b.next, b.life, reader.AppendTimeUs
-	m.DeliveryCount, m.FirstDeliveredUs, m.Cancelled = 1, 0, false
+	m.DeliveryCount, m.FirstDeliveredUs, m.Cancelled, m.origin = 1, 0, false, b.origin
 	if len(b.cancelled) > 0 {
 		_, m.Cancelled = slices.BinarySearch(b.cancelled, b.next)
 	}

@@ -33,6 +33,9 @@ type Output struct {
 // Dropped outputs are not an error; they cause a warning, and count in Stats. In the resilient mode, the next message
 // waits for outputs to a topic with a key index.
 func (c *Consumer) AcknowledgeWithOutputs(ctx context.Context, m *Message, outputs ...Output) error {
+	if err := c.impl.buffer.checkOrigin(m.origin); err != nil {
+		return err
+	}
 	set, err := c.impl.core.encodeOutputs(ctx, m.Partition, outputs)
 	if err == nil {
 		err = c.impl.buffer.awaitOutputRoom(ctx)
@@ -210,6 +213,7 @@ func (b *receiveBuffer) outputsRejected(partition uint32, group answerGroup, rea
 	slot.settled.Remove(group.ranges[0])
 	b.unreported = orDefault(b.unreported, reason)
 	b.stats.AnswersRefused += group.given
+	b.returnRedelivered(partition, group)
 	b.done(partition, group)
 	return slot.dropsRedeliveries
 }

@@ -141,6 +141,8 @@ type OutMessage struct {
 	// TTL makes subscriptions skip the message after this time, counted from when it is sent or due. It replaces the
 	// header andyx-expires. 0 means no TTL.
 	TTL time.Duration
+	// Delay postpones the delivery by this long from now, by the client's clock. It cannot be combined with DeliverAtUs.
+	Delay time.Duration
 }
 
 func (m *OutMessage) sizeBytes() int {
@@ -390,6 +392,8 @@ type producerImpl struct {
 	ignoresIDs  atomic.Bool // the topic has no deduplication window
 	warnedOfIDs atomic.Bool
 
+	warnedOfTimeUnit atomic.Bool
+
 	tellingMutex sync.Mutex
 	toTell       []completion
 	telling      bool
@@ -510,6 +514,12 @@ func (p *producerImpl) failForGood(reason *Error) {
 func (p *producerImpl) add(ctx context.Context, m *OutMessage, done func(Delivered, error), own, wait bool) *Error {
 	if m.MessageID != nil && p.ignoresIDs.Load() && p.warnedOfIDs.CompareAndSwap(false, true) {
 		p.core.warnOfIgnoredIDs(p.topic)
+	}
+	if m.Delay != 0 || m.DeliverAtUs != 0 {
+		if err := m.applyDelay(); err != nil {
+			return err
+		}
+		p.warnOfTimeUnit(m.DeliverAtUs)
 	}
 	if m.TTL != 0 {
 		if err := p.core.applyTTL(m); err != nil {

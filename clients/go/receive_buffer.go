@@ -41,6 +41,8 @@ type handedOut struct {
 	progress *batchProgress // for a whole frame; nil for a single message
 	offset   uint64         // of the single message
 	controls *batchControls
+	origin   *string // set only in a queue
+	run      *jobRun // set only for a worker
 }
 
 // streamRules holds what was negotiated for the most recent stream of a partition.
@@ -49,6 +51,7 @@ type streamRules struct {
 	pipelined      bool  // see pipelining.go
 	deadLetters    bool  // the server supports AnswerDeadLetter
 	maxUnconfirmed int   // 0: the server is too old to specify it
+	takesClaims    bool  // see claims.go
 }
 
 // Of one partition.
@@ -58,6 +61,7 @@ type bufferSlot struct {
 	life uint32
 	streamRules
 	pipeline
+	endedLocks
 	queue   []*receivedBatches // received, not yet taken
 	answers answerQueue
 	// The newest answers, which are most often about one message after the other. They are looked at
@@ -85,6 +89,9 @@ type bufferSlot struct {
 	pending uint64   // unconfirmed answers
 	retries uint64   // unconfirmed answers that ask for a redelivery; see key_order.go
 
+	runs             map[uint64]*jobRun // of a worker, by offset
+	locksConfirmedAt time.Duration      // when the server last confirmed a claim or an extension
+
 	credit   credit // taken, not yet granted back
 	withheld credit // granted when the application takes messages again
 	buffered uint64 // the message credit of the frames in the queue
@@ -98,6 +105,7 @@ type bufferSlot struct {
 type bufferWork struct {
 	answers, credit []uint32
 	received        int // how often OnReceived must be called
+	notices         noticeCounts
 }
 
 // receiveBuffer is the callers' side of a consumer: received messages wait here until the application takes
@@ -107,6 +115,8 @@ type receiveBuffer struct {
 	options *ConsumerOptions
 	now     func() time.Duration // a monotonic clock
 	workDue func()               // takeWork() is to follow, on the loop; called with the mutex held
+	topic   *string              // the full path; it identifies the consumer's jobs without keeping the consumer in memory
+	worker  *workerState         // nil for a plain consumer
 
 	mutex       sync.Mutex
 	slots       []bufferSlot     // by partition; their number only grows
@@ -128,8 +138,9 @@ type receiveBuffer struct {
 	each        credit // of each partition
 	active      bool   // the application has taken something, or answered, since the last look
 	activeAt    int64
-	isStarved   bool // the latest Poll found no message
-	withholds   bool // some slot does
+	isStarved   bool          // the latest Poll found no message
+	starvedAt   time.Duration // when that Poll was last waiting
+	withholds   bool          // some slot does
 
 	pauseReason      string // why the server confirms nothing; empty after a confirmation
 	nextPauseWarning time.Duration
@@ -223,6 +234,9 @@ func (b *receiveBuffer) add(received receivedBatches) {
 	slot.paused.Store(false)
 	slot.queue = append(slot.queue, &received)
 	slot.buffered += received.credit.messages
+	if b.worker != nil {
+		b.admitJobs(received.partition, received.ranges)
+	}
 	if b.offer(received.partition) && b.options.OnReceived != nil && !b.awaitsOutputs() {
 		b.options.OnReceived()
 	}
@@ -238,7 +252,7 @@ func (b *receiveBuffer) canHandOut(slot *bufferSlot) bool {
 	case b.isLockstep():
 		return slot.pending == 0
 	default:
-		return !b.keyOrdered || slot.retries == 0
+		return !b.keyOrdered || slot.retries == 0 || b.worker != nil
 	}
 }
 
@@ -289,6 +303,12 @@ func (b *receiveBuffer) take(ctx context.Context) (handedOut, *Error) {
 				b.creditDue(partition)
 			} else if slot.pipelined || b.kind == SubscriptionQueue {
 				out.offset, found = b.handOutOne(partition)
+				if b.kind == SubscriptionQueue {
+					out.origin = b.topic
+				}
+				if found && b.worker != nil {
+					out.run = b.startRun(partition, out.offset)
+				}
 			} else {
 				out.progress = b.handOut(out.received)
 				found = out.progress != nil
@@ -306,7 +326,9 @@ func (b *receiveBuffer) take(ctx context.Context) (handedOut, *Error) {
 		if b.failed != nil {
 			return handedOut{}, b.failed
 		}
+		b.starvedAt = b.now()
 		if _, err := b.await(ctx, 0); err != nil {
+			b.starvedAt = b.now()
 			return handedOut{}, err
 		}
 	}
@@ -375,6 +397,7 @@ func (s *bufferSlot) dropRedelivery(r wire.Range) {
 // hold records that the application has received these messages.
 func (s *bufferSlot) hold(r wire.Range) {
 	s.inHand.Add(r)
+	s.forget(r)
 	if !s.postponed.Empty() {
 		s.postponed.Remove(r)
 	}
@@ -673,11 +696,15 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 		}
 	}
 	for i := len(unconfirmed) - 1; i >= 0; i-- {
-		if keep && unconfirmed[i].kind.settles() {
+		isClaimed := slot.takesClaims && unconfirmed[i].kind.isClaimed() && !unconfirmed[i].isRefused
+		if keep && (unconfirmed[i].kind.settles() || isClaimed) {
 			slot.answers.putBack(unconfirmed[i])
 		} else {
 			b.refuse(partition, unconfirmed[i]) // the message is delivered again by itself
 		}
+	}
+	if slot.takesClaims {
+		b.dropGiveBacks(partition)
 	}
 	slot.answersWait, slot.hasCurrent, slot.dropsRedeliveries = false, false, !slot.settled.Empty()
 	if b.keyOrdered {
@@ -688,6 +715,7 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 	}
 	switch {
 	case keep && slot.pipelined: // the next stream gets its credit only after these answers
+	case keep && b.worker != nil: // admitJobs recognizes the redeliveries.
 	case keep:
 		for _, r := range slot.inHand.Ranges() {
 			slot.doubtful.Add(r)
@@ -701,6 +729,8 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 		}
 	default:
 		b.refuse(partition, slot.answers.clear()...)
+		b.voidRuns(slot)
+		slot.endedLocks = endedLocks{}
 		slot.life++
 		slot.postponed.Clear()
 		slot.inHand.Clear()
@@ -726,6 +756,9 @@ func (b *receiveBuffer) fail(reason *Error) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	b.failed = reason
+	if b.worker != nil {
+		b.worker.onFailed(reason)
+	}
 	b.tellWaiters()
 	if b.options.OnReceived != nil {
 		b.options.OnReceived()

@@ -16,6 +16,9 @@ func (b *receiveBuffer) answerMessage(given answer, m *Message) {
 	kind := given.kind
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
+	if m.origin != nil && b.rejectsOrigin(m.origin) {
+		return
+	}
 	if b.failed != nil || int(m.Partition) >= len(b.slots) {
 		b.countRefused(kind, 1)
 		return
@@ -71,7 +74,7 @@ func (b *receiveBuffer) answer(given answer, partition uint32, r wire.Range) Ans
 		b.answerPipelined(partition, given, r)
 		return kind
 	// A copy of the message, if there is one, is dropped at once.
-	case kind != AnswerDeadLetter && !kind.retries() && given.outputs == nil && slot.copies.Empty():
+	case kind != AnswerDeadLetter && !kind.retries() && given.outputs == nil && slot.copies.Empty() && slot.lost.Empty():
 		slot.newest, slot.newestKind, slot.newestGiven = r, kind, true
 	default:
 		b.settle(partition, given, r)
@@ -129,7 +132,13 @@ func (b *receiveBuffer) settle(partition uint32, given answer, r wire.Range) {
 			b.dropUnseen(partition, again)
 		}
 	}
-	b.queueAnswer(partition, given, r)
+	if slot.lost.Empty() {
+		b.queueAnswer(partition, given, r)
+		return
+	}
+	for _, allowed := range b.sendable(partition, kind, r) {
+		b.queueAnswer(partition, given, allowed)
+	}
 }
 
 func (b *receiveBuffer) queueAnswer(partition uint32, given answer, r wire.Range) {
@@ -170,6 +179,9 @@ func (b *receiveBuffer) flushAnswers(ctx context.Context) *Error {
 				return err
 			}
 		}
+	}
+	if b.worker != nil { // It has logged these errors, and their jobs are redelivered.
+		return nil
 	}
 	if err := b.unreported; err != nil {
 		b.unreported = nil
@@ -283,6 +295,7 @@ func (b *receiveBuffer) answersRefused(partition uint32, group answerGroup) {
 		b.slots[partition].settled.Remove(group.ranges[0])
 	}
 	if !b.slots[partition].answers.putBackHalves(group) {
+		b.returnRedelivered(partition, group)
 		b.refuse(partition, group)
 	}
 }
@@ -301,6 +314,7 @@ func (b *receiveBuffer) done(partition uint32, group answerGroup) {
 	slot := &b.slots[partition]
 	slot.pending -= group.given
 	slot.pauseReported = false
+	slot.forgetAnswered(group)
 	if group.kind.retries() {
 		slot.retries -= group.given
 	}
@@ -319,6 +333,7 @@ func (b *receiveBuffer) countRefused(kind AnswerKind, messages uint64) {
 	b.stats.AnswersRefused += messages
 	if kind.settles() {
 		b.late += messages
+		b.note(noticeLateAck, messages)
 	}
 }
 

@@ -2,6 +2,7 @@ package andyx
 
 import (
 	"sync"
+	"time"
 
 	"github.com/andyx/andyx/clients/go/internal/batch"
 	"github.com/andyx/andyx/clients/go/internal/wire"
@@ -11,6 +12,9 @@ import (
 
 // maxBufferedMs is how long a prefetched message of a queue can wait before it is returned for another consumer.
 const maxBufferedMs = 200
+
+// maxPollPause is how long a consumer that holds a job counts as waiting for more after a Poll that found none.
+const maxPollPause = 10 * time.Second
 
 // handOutOne takes the first message of a partition's queue. It returns false if the application has already
 // answered that message.
@@ -46,7 +50,7 @@ func (b *receiveBuffer) handOutOne(partition uint32) (uint64, bool) {
 	if slot.pipelined {
 		slot.hasCurrent, slot.current = true, one.First
 		b.restartAckTimeout(slot)
-	} else if slot.ackTimeoutMs > 0 {
+	} else if slot.ackTimeoutMs > 0 && b.worker == nil {
 		slot.recent.Add(one)
 	}
 	return one.First, true
@@ -65,7 +69,7 @@ func (b *receiveBuffer) giveBackStale(nowMs int64) (waitMs int64, some bool) {
 		}
 		if left := queue[0].arrivedMs + maxBufferedMs - nowMs; left > 0 {
 			waitMs = min(waitMs, left)
-		} else if b.isStarved { // a worker that polls briefly and then sleeps would never get a message
+		} else if b.wantsJobs() { // a worker that polls briefly and then sleeps would never get a message
 			waitMs = min(waitMs, maxBufferedMs)
 		} else {
 			b.settleNewest(uint32(i))
@@ -73,6 +77,20 @@ func (b *receiveBuffer) giveBackStale(nowMs int64) (waitMs int64, some bool) {
 		}
 	}
 	return waitMs, waitMs != nothingToWaitFor
+}
+
+// wantsJobs reports whether the application is expected to poll soon. One that holds a job and has stopped polling is
+// probably shutting down.
+func (b *receiveBuffer) wantsJobs() bool {
+	if !b.isStarved || b.now()-b.starvedAt < maxPollPause {
+		return b.isStarved
+	}
+	for i := range b.slots {
+		if b.settleNewest(uint32(i)); !b.slots[i].inHand.Empty() {
+			return false
+		}
+	}
+	return true
 }
 
 // splitFrame remembers the record batch of a frame that was opened last, so that it is verified and decompressed

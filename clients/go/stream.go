@@ -27,8 +27,9 @@ type stream struct {
 	isOpen    bool // the server has confirmed it
 	givesBack bool // the server knows AnswerGiveBack
 	streamRules
-	adaptive     bool   // the server adapts the prefetch
-	heldCredit   credit // granted when the answers from the previous stream have been sent
+	claims       []wire.Claim // of the StreamOpen, until its reply
+	adaptive     bool         // the server adapts the prefetch
+	heldCredit   credit       // granted when the answers from the previous stream have been sent
 	retiring     bool
 	ended        bool // responses in flight are dropped
 	nextAnswer   uint64
@@ -51,12 +52,20 @@ func (c *consumerImpl) openStream(partition uint32, epoch uint64, l *link) {
 	if c.buffer.mustAnswerFirst(partition) {
 		s.heldCredit, each = each, credit{}
 	}
+	if c.buffer.isDraining() {
+		each = credit{}
+	}
+	session := uint64(0)
+	if c.buffer.kind == SubscriptionQueue {
+		session = c.attachment.session
+	}
+	s.claims, s.takesClaims = c.buffer.claims(partition)
 	const inherit = true
 	ownAckLimit := uint32(min(max(c.options.MaxUnconfirmedAcks, 0), math.MaxInt32))
 	s.adaptive = c.buffer.kind == SubscriptionQueue && c.options.CreditMessages == 0
 	request := wire.Ask(protocol.BodyStreamOpen, c.topicID, partition, c.attachment.subscriptionID, epoch, s.id,
 		each.bytes, each.messages, uint32(c.options.AckTimeout.Milliseconds()), c.options.MaxDeliveries,
-		inherit, c.options.MaxUnconfirmedAcks >= 0, s.adaptive, ownAckLimit)
+		inherit, c.options.MaxUnconfirmedAcks >= 0, s.adaptive, ownAckLimit, session, c.buffer.worker != nil, wire.Claims(s.claims))
 	leaseUntil := c.attachment.leaseFromNow()
 	l.call(request, func(body any, err *Error) {
 		if !s.ended {
@@ -72,18 +81,34 @@ func (s *stream) opened(body any, err *Error, leaseUntil time.Duration) {
 		s.endedByServer(err, err.Code == ErrUnknownPartition, err.Retriable || err.Code == ErrConnectionLost)
 		return
 	}
+	if s.consumer.buffer.worker != nil && !reply.TakesClaims { // An older node has ignored the flag.
+		s.consumer.end(needsWorkers())
+		return
+	}
+	expectedClaims := s.takesClaims
 	s.isOpen = true
 	s.givesBack = reply.GivesBack
 	s.streamRules = streamRules{
 		ackTimeoutMs: orDefault(int64(reply.AckTimeoutMs), s.consumer.options.AckTimeout.Milliseconds()),
 		pipelined:    reply.Pipelined, deadLetters: reply.DeadLetters, maxUnconfirmed: int(reply.MaxUnconfirmedAcks),
+		takesClaims: reply.TakesClaims,
 	}
 	s.consumer.buffer.streamOpened(s.partition, s.streamRules, leaseUntil)
+	if s.takesClaims {
+		s.consumer.buffer.claimsDecided(s.partition, s.claims, reply)
+	}
+	s.claims = nil
 	s.consumer.watchAckTimeout(s.streamRules)
 	s.consumer.streamOpened(s.partition)
 	s.sendAnswers()
 	s.retireIfAnswered()
+	if expectedClaims && !s.takesClaims { // The epoch may have changed in the meantime.
+		s.consumer.applyAssignment()
+	}
 }
+
+// serves reports whether the stream can stay open if its partition has this attach epoch.
+func (s *stream) serves(epoch uint64) bool { return s.epoch == epoch || s.takesClaims }
 
 func (s *stream) reportIfPaused(err *Error) {
 	pauses := err.Code == ErrNotInSync || err.Code == ErrObjectStoreUnavailable
@@ -169,6 +194,12 @@ func (s *stream) deliver(body *wire.Deliver) {
 		buffer.takenBack(s.partition, body.TakenBack)
 		return
 	}
+	if len(body.Lost) > 0 {
+		buffer.locksExpired(s.partition, body.Lost)
+	}
+	if len(body.Finished) > 0 {
+		buffer.finishedByOthers(s.partition, body.Finished)
+	}
 	if body.Paused || body.Resumed {
 		buffer.setPaused(s.partition, body.Paused)
 		s.consumer.watchExpiry()
@@ -205,7 +236,7 @@ func (s *stream) grantCredit() {
 }
 
 func (s *stream) grant(granted credit) {
-	if granted != (credit{}) {
+	if granted != (credit{}) && !s.consumer.buffer.isDraining() {
 		s.link.tell(wire.Ask(protocol.BodyCredit, s.id, granted.bytes, granted.messages))
 	}
 }
@@ -288,15 +319,21 @@ func (s *stream) answered(id uint64, err *Error) {
 		buffer.answersConfirmed(s.partition, group)
 	} else {
 		s.reportIfPaused(err)
+		if s.takesClaims && err.Code == ErrStaleAttach { // The queue was reset.
+			s.unconfirmed[id] = group
+			s.consumer.streamRefused(s, err)
+			return
+		}
 		lost := err.Code == ErrUnknownStream || err.Code == ErrStaleAttach || err.Code == ErrNotMain
 		if (lost || err.Retriable) && (group.hasOutputs() || s.hasOutputsInFlight()) {
 			s.unconfirmed[id] = group // The next stream repeats them in their original order.
 			s.restart(err)
 			return
 		}
-		ordered := s.pipelined || (buffer.keyOrdered && err.Code != ErrNotYours)
+		ordered := s.pipelined || (buffer.keyOrdered && buffer.worker == nil && err.Code != ErrNotYours)
 		if !lost && !err.Retriable && group.kind.retries() && ordered {
 			// The server took nothing back, so only a new stream restores the order.
+			group.isRefused = true
 			s.unconfirmed[id] = group
 			s.restart(err)
 			return
@@ -323,7 +360,9 @@ func (s *stream) answered(id uint64, err *Error) {
 }
 
 func (s *stream) restart(reason *Error) {
-	s.close(true, nil)
+	if !s.takesClaims { // StreamClose would release its jobs. The next stream replaces it.
+		s.close(true, nil)
+	}
 	s.consumer.streamLost(s, reason)
 }
 

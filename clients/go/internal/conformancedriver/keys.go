@@ -152,7 +152,7 @@ func (d *driver) keyUpdate(ctx context.Context, r *request) (any, error) {
 	return object{}, failed
 }
 
-func (d *driver) acknowledge(ctx context.Context, r *request) (any, error) {
+func (r *request) outputs() ([]andyx.Output, error) {
 	var outputs []andyx.Output
 	for _, m := range r.Outputs {
 		out, err := m.out()
@@ -160,6 +160,14 @@ func (d *driver) acknowledge(ctx context.Context, r *request) (any, error) {
 			return nil, err
 		}
 		outputs = append(outputs, andyx.Output{Topic: m.Topic, Message: out})
+	}
+	return outputs, nil
+}
+
+func (d *driver) acknowledge(ctx context.Context, r *request) (any, error) {
+	outputs, err := r.outputs()
+	if err != nil {
+		return nil, err
 	}
 	c := d.consumers[r.On]
 	message := c.received[[2]uint64{uint64(r.partition(0)), r.Offset}]

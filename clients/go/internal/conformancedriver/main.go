@@ -15,6 +15,7 @@ import (
 
 func main() {
 	d := &driver{clients: map[string]*andyx.Client{}, producers: map[string]*producer{}, consumers: map[string]*consumer{}, watches: map[string]*andyx.KeyWatch{}}
+	d.workers = map[string]*worker{}
 	lines := bufio.NewReader(os.Stdin)
 	out := json.NewEncoder(os.Stdout)
 	out.SetEscapeHTML(false)
@@ -33,6 +34,7 @@ func main() {
 			os.Exit(1)
 		}
 	}
+	d.abandonWorkers()
 	for _, client := range d.clients {
 		client.Close()
 	}
@@ -45,6 +47,7 @@ type driver struct {
 	producers map[string]*producer
 	consumers map[string]*consumer
 	watches   map[string]*andyx.KeyWatch
+	workers   map[string]*worker
 	warned    warningCodes
 }
 

@@ -22,6 +22,7 @@ type sentMessage struct {
 	MessageID   *hexBytes `json:"message_id"`
 	Partition   *uint32
 	TTLMs       int64 `json:"ttl_ms"`
+	DelayMs     int64 `json:"delay_ms"`
 }
 
 // Nil only where there is none: an empty key is a key.
@@ -50,7 +51,7 @@ func (m *sentMessage) out() (andyx.OutMessage, error) {
 	headers, err := m.headers()
 	out := andyx.OutMessage{
 		Key: present(m.Key), Payload: m.Payload, Headers: headers, TimeUs: m.TimeUs, DeliverAtUs: m.DeliverAtUs, MessageID: present(m.MessageID),
-		TTL: milliseconds(m.TTLMs),
+		TTL: milliseconds(m.TTLMs), Delay: milliseconds(m.DelayMs),
 	}
 	if m.Partition != nil {
 		out.Partition = andyx.ToPartition(*m.Partition)

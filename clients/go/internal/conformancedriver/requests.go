@@ -88,12 +88,13 @@ type request struct {
 	IDs                    [][2]uint64
 	OnlyFailedSubscription bool `json:"only_failed_subscription"`
 
-	Messages     json.RawMessage
-	Wait         *bool
-	Count        int
-	WithinMs     int64 `json:"within_ms"`
-	Kind, Reason string
-	DelayMs      int64 `json:"delay_ms"`
+	Messages      json.RawMessage
+	Wait          *bool
+	Count         int
+	WithinMs      int64 `json:"within_ms"`
+	Kind, Reason  string
+	Outcome, Text string
+	DelayMs       int64 `json:"delay_ms"`
 
 	keyCondition
 	Payload        hexBytes
@@ -172,6 +173,11 @@ var requests = map[string]func(*driver, context.Context, *request) (any, error){
 	"answer":                (*driver).answerMessages,
 	"flush_answers":         (*driver).flushAnswers,
 	"assigned":              (*driver).assigned,
+	"work_start":            (*driver).workStart,
+	"work_status":           (*driver).workStatus,
+	"work_finish":           (*driver).workFinish,
+	"work_stop":             (*driver).workStop,
+	"work_wait":             (*driver).workWait,
 	"list_dead_letters":     (*driver).listDeadLetters,
 	"redrive_dead_letters":  (*driver).redriveDeadLetters,
 	"discard_dead_letters":  (*driver).discardDeadLetters,

@@ -138,6 +138,10 @@ type (
 		AckTimeoutMs       uint32
 		DeadLetters        bool
 		MaxUnconfirmedAcks uint32
+		TakesClaims        bool
+		LostClaims         []Range
+		FinishedClaims     []Range
+		InvalidClaims      []Range
 	}
 	StreamClosed struct {
 		Stream uint32
@@ -158,6 +162,8 @@ type (
 		Expiries     []Expiry
 		Paused       bool
 		Resumed      bool
+		Finished     []Range
+		Lost         []Range
 	}
 	Expiry struct {
 		Range
@@ -289,7 +295,11 @@ func body(kind protocol.Body, t flatbuffers.Table) any {
 	case protocol.BodyStreamOpenReply:
 		var in protocol.StreamOpenReply
 		in.Init(t.Bytes, t.Pos)
-		return &StreamOpenReply{in.GivesBack(), in.Pipelined(), in.AckTimeoutMs(), in.DeadLetters(), in.MaxUnconfirmedAcks()}
+		return &StreamOpenReply{
+			in.GivesBack(), in.Pipelined(), in.AckTimeoutMs(), in.DeadLetters(), in.MaxUnconfirmedAcks(), in.TakesClaims(),
+			ranges(in.LostClaimsLength(), in.LostClaims), ranges(in.FinishedClaimsLength(), in.FinishedClaims),
+			ranges(in.InvalidClaimsLength(), in.InvalidClaims),
+		}
 	case protocol.BodyStreamClosed:
 		var in protocol.StreamClosed
 		in.Init(t.Bytes, t.Pos)
@@ -400,6 +410,7 @@ func deliver(in *protocol.Deliver) *Deliver {
 		Stream: in.Stream(), Ranges: ranges(in.RangesLength(), in.Ranges), Batches: in.BatchesBytes(),
 		ChargedBytes: in.ChargedBytes(), TakenBack: ranges(in.TakenBackLength(), in.TakenBack),
 		Paused: in.Paused(), Resumed: in.Resumed(),
+		Finished: ranges(in.FinishedLength(), in.Finished), Lost: ranges(in.LostLength(), in.Lost),
 	}
 	var expiry protocol.MessageExpiry
 	for i := 0; i < in.ExpiriesLength() && in.Expiries(&expiry, i); i++ {

@@ -128,6 +128,24 @@ func Ranges(ranges []Range) Part {
 	}
 }
 
+// Claim is a job that a consumer received on an earlier stream.
+type Claim struct {
+	Offset       uint64
+	AppendTimeUs int64 // 0: The server does not compare it.
+}
+
+// Claims writes a vector of claims.
+func Claims(claims []Claim) Part {
+	return func(b *flatbuffers.Builder) flatbuffers.UOffsetT {
+		b.StartVector(16, len(claims), 8)
+		for i := len(claims) - 1; i >= 0; i-- {
+			b.PrependInt64(claims[i].AppendTimeUs)
+			b.PrependUint64(claims[i].Offset)
+		}
+		return b.EndVector(len(claims))
+	}
+}
+
 // Start writes a start position.
 func Start(kind uint8, value int64) Struct {
 	return func(b *flatbuffers.Builder) flatbuffers.UOffsetT {
