@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import logging
 import pathlib
@@ -42,10 +43,12 @@ def out_message(told: Request) -> andyx.OutMessage:
     known.setdefault("payload", b"")
     if known.pop("tombstone", False):
         known["payload"] = andyx.NULL
-    return andyx.OutMessage(**known)
+    delay_ms = known.pop("delay_ms", 0)
+    message = andyx.OutMessage(**known)
+    return message.delayed(delay_ms) if delay_ms else message
 
 
-def message_told(message: andyx.Message) -> Request:
+def message_told(message: andyx.Message | andyx.Job) -> Request:
     """A message that was received."""
     told: Request = {
         "partition": message.partition,
@@ -114,6 +117,50 @@ class Warnings(logging.Handler):
             self.codes.append(record.code)
         else:
             print(record.getMessage(), file=sys.stderr)
+
+
+class Work:
+    """A call of `work` whose handlers wait until the scenario decides their outcomes."""
+
+    def __init__(self, client: andyx.Client, options: Request) -> None:
+        self.started = 0
+        self.running: list[tuple[andyx.Job, asyncio.Queue[Request]]] = []
+        self.stop = asyncio.Event()
+        self.call = asyncio.create_task(client.work(handler=self.handle, stop=self.stop, **options))
+
+    async def handle(self, job: andyx.Job) -> None:
+        self.started += 1
+        outcomes: asyncio.Queue[Request] = asyncio.Queue()
+        self.running.append((job, outcomes))
+        told = None
+        while told is None:
+            with contextlib.suppress(asyncio.CancelledError):
+                told = await outcomes.get()
+        text = told.get("text", "")
+        if told["outcome"] == "fail":
+            raise RuntimeError(text)
+        if told["outcome"] == "retry":
+            raise andyx.Retry(text, delay_ms=told.get("delay_ms", 0))
+        if told["outcome"] == "reject":
+            raise andyx.Reject(text)
+        for one in told.get("outputs") or ():
+            job.outputs.append(andyx.Output(one.pop("topic"), out_message(one)))
+
+    def finish(self, request: Request) -> None:
+        for job, outcomes in self.running:
+            if (job.partition, job.offset) == (request.get("partition", 0), request["offset"]):
+                self.running.remove((job, outcomes))
+                outcomes.put_nowait(request)
+                return
+        raise andyx.Error("bad_argument", "the job is not running")
+
+    async def end(self) -> None:
+        self.stop.set()
+        while self.running or not self.call.done():
+            while self.running:
+                self.running.pop()[1].put_nowait({"outcome": "fail", "text": "the input has ended"})
+            await asyncio.wait({self.call}, timeout=0.05)
+        self.call.exception()
 
 
 class Driver:
@@ -258,10 +305,11 @@ class Driver:
 
     async def do_send(self, producer: Any, on: str, request: Request) -> Request | None:
         sent: list[Any] = []
-        for message in map(out_message, request["messages"]):
+        for told in request["messages"]:
+            delay_ms = told.pop("delay_ms", 0)
             try:
                 await producer.drain()
-                sent.append(producer.send_nowait(**message._asdict()))
+                sent.append(producer.send_nowait(**out_message(told)._asdict(), delay_ms=delay_ms))
             except andyx.Error as reason:
                 sent.append(reason)
         if not request.get("wait", True):
@@ -321,6 +369,25 @@ class Driver:
 
     async def do_assigned(self, consumer: Any, on: str, request: Request) -> Request:
         return {"partitions": consumer.assigned}
+
+    # ---- Workers ----
+
+    async def do_work_start(self, client: Any, on: str, request: Request) -> None:
+        self.named[request["as"]] = Work(client, request["options"])
+
+    async def do_work_status(self, work: Work, on: str, request: Request) -> Request:
+        jobs = sorted((job for job, _ in work.running), key=lambda job: (job.partition, job.offset))
+        running = [message_told(job) | {"cancelled": job.cancelled.is_set()} for job in jobs]
+        return {"started": work.started, "running": running}
+
+    async def do_work_finish(self, work: Work, on: str, request: Request) -> None:
+        work.finish(request)
+
+    async def do_work_stop(self, work: Work, on: str, request: Request) -> None:
+        work.stop.set()
+
+    async def do_work_wait(self, work: Work, on: str, request: Request) -> None:
+        await work.call
 
     # ---- Dead letters ----
 
@@ -472,6 +539,7 @@ async def main() -> None:
     while line := await lines.readline():
         answer = await driver.answer(json.loads(line))
         print(json.dumps(answer), flush=True)
+    await asyncio.gather(*[one.end() for one in driver.named.values() if isinstance(one, Work)])
     for part in driver.named.values():
         if isinstance(part, andyx.Client):
             await part.close()

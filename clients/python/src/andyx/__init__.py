@@ -14,6 +14,7 @@ API. `andyx.blocking` offers the same API without asyncio.
 
 from .admin import Admin, Scopes, Users
 from .batch import partition_of
+from .carrier import HeaderCarrier
 from .client import Client, connect
 from .connection import Slowed
 from .consumer import Consumer, ConsumerStats
@@ -52,6 +53,7 @@ from .infos import (
     UserChange,
     UserInfo,
 )
+from .job import Job, Reject, Retry
 from .key_writes import KeyWrite, KeyWritten
 from .keys import KeyEntry, Keys, KeyWatch
 from .out_batch import BatchOutcome, Sent
@@ -96,6 +98,8 @@ __all__ = [
     "Delivered",
     "Error",
     "Grant",
+    "HeaderCarrier",
+    "Job",
     "KeyEntry",
     "KeyWatch",
     "KeyWrite",
@@ -117,7 +121,9 @@ __all__ = [
     "ProducerInstance",
     "ProducerStats",
     "ReadResult",
+    "Reject",
     "RetentionPolicy",
+    "Retry",
     "ScopeInfo",
     "Scopes",
     "Sent",

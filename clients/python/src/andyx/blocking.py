@@ -36,12 +36,27 @@ from . import out_batch as batches
 from . import process
 from . import producer as producers
 from .consumer import Span
+from .delays import delivery_time
 from .errors import Closed, Error, NotStored, closed, counted, forked, send_error
+from .handlers import Handlers
 from .inbox import MessageBatch
+from .job import Job
 from .key_writes import KeyWritten
 from .opening import Opening
 from .tasks import call_back, start_attempt
-from .values import NULL, AnswerKind, AnswerKindLike, Delivered, Headers, Message, StartLike, Time
+from .values import (
+    NULL,
+    AnswerKind,
+    AnswerKindLike,
+    Delivered,
+    DeliveryTime,
+    Headers,
+    Message,
+    StartLike,
+    Time,
+)
+from .work_call import WorkCall
+from .worker import Stop, WorkOptions
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -305,10 +320,11 @@ class Producer(_Face[producers.Producer]):
         headers: Headers | None = None,
         *,
         time_us: Time = 0,
-        deliver_at_us: Time = 0,
+        deliver_at_us: DeliveryTime = 0,
         message_id: bytes | str | None = None,
         partition: int | None = None,
         ttl_ms: Span = 0,
+        delay_ms: Span = 0,
     ) -> Sent:
         """Queues a message and returns immediately. Raises ``overloaded`` if the buffer is full."""
         if self._thread.is_inherited:
@@ -317,6 +333,7 @@ class Producer(_Face[producers.Producer]):
             raise closed("client")
         if type(payload) is not bytes:
             payload = producers.bytes_of("payload", payload)
+        deliver_at_us = delivery_time(deliver_at_us, delay_ms)
         if ttl_ms:
             headers = self._inner.headers_with_ttl(headers, ttl_ms, deliver_at_us)
         is_null = payload is NULL
@@ -405,6 +422,8 @@ class Consumer(_Face[consumers.Consumer]):
     """Receives the messages of one subscription; see `andyx.Consumer`.
 
     Threads can share a consumer, and one thread can acknowledge messages that another received.
+    With key order, however, only one thread may process the messages. To run the jobs of a queue on
+    several threads, use `Client.work`.
     """
 
     def __init__(self, thread: _Thread, inner: consumers.Consumer) -> None:
@@ -479,12 +498,12 @@ class Consumer(_Face[consumers.Consumer]):
     def _checked(self, messages: Message | Iterable[Message]) -> Message | Iterable[Message]:
         """What is wrong is said here, not to the client's thread."""
         self._inner.check_open()
-        if isinstance(messages, (Message, MessageBatch)):
-            return messages
-        messages = list(messages)
-        for one in messages:
-            if not isinstance(one, Message):
-                raise TypeError(f"expected a Message, not {type(one).__name__}")
+        if not isinstance(messages, (Message, MessageBatch)):
+            messages = list(messages)
+            for one in messages:
+                if not isinstance(one, Message):
+                    raise TypeError(f"expected a Message, not {type(one).__name__}")
+        self._inner._check_origin(messages)
         return messages
 
     def skip(self, messages: Message | Iterable[Message]) -> None:
@@ -768,6 +787,42 @@ class Client(_Face[clients.Client]):
 
     producer = _opens(clients.Client.producer, Producer)
     subscribe = _opens(clients.Client.subscribe, Consumer)
+
+    def work(
+        self,
+        topic: str,
+        subscription: str,
+        handler: Callable[[Job], object],
+        *,
+        concurrency: int = 1,
+        time_limit_ms: Span = 3_600_000,
+        shutdown_timeout_ms: Span = 25_000,
+        key_ordered: bool = False,
+        stop: Stop | None = None,
+        name: str = "",
+        ack_timeout_ms: Span = 0,
+        max_deliveries: int = 0,
+    ) -> None:
+        """Calls ``handler`` for each job of a queue, until the worker is stopped.
+
+        The handler must be a plain function, and runs on one of ``concurrency`` threads. See
+        `andyx.Client.work` for the arguments and errors.
+        """
+        inner = self._inner
+        call = WorkCall(
+            inner._queue_options(
+                topic, subscription, key_ordered, name, ack_timeout_ms, max_deliveries
+            ),
+            Handlers(handler, None),
+            WorkOptions.of(concurrency, time_limit_ms, shutdown_timeout_ms, stop),
+        )
+
+        async def start() -> None:
+            inner._check_open()
+            inner._add_work_call(call)
+            call.start(inner._cluster)
+
+        call.wait(lambda: self._thread.wait_for(start()))
 
     def dead_letters(self, topic: str) -> DeadLetters:
         """Returns the dead letters of a topic. Pass the source topic, not its dead-letter topic."""

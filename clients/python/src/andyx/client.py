@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import ssl
 from collections.abc import Callable, Sequence
 from types import TracebackType
+from typing import Any
 
 from . import auth, checks, process
 from .admin import Admin
@@ -14,10 +16,13 @@ from .connection import Address, ConnectionOptions, Slowed
 from .consumer import Consumer, ConsumerOptions
 from .dead_letters import DeadLetters
 from .errors import Error, closed, counted
+from .handlers import Handlers
+from .job import Job
 from .keys import Keys
 from .opening import Opening
 from .out_batch import BatchOutcome
 from .producer import Producer, ProducerOptions
+from .subscription_settings import Span
 from .tls import Tls, context_source
 from .values import (
     Acks,
@@ -33,6 +38,8 @@ from .values import (
     SubscriptionType,
     SubscriptionTypeLike,
 )
+from .work_call import WorkCall
+from .worker import Stop, WorkOptions
 
 _log = logging.getLogger("andyx")
 
@@ -160,6 +167,7 @@ class Client:
         self.admin = Admin(self._cluster)
         """Manages topics, subscriptions and the cluster, and reads without a subscription."""
         self._parts: set[Producer | Consumer] = set()
+        self._work_calls: set[WorkCall] = set()
         self._closed = False
         process.track(self)
 
@@ -341,6 +349,7 @@ class Client:
         self._check_open()
         consumer = Consumer(self._cluster, options)
         self._parts.add(consumer)
+        consumer._peers = self._parts
         consumer.on_end = lambda: self._parts.discard(consumer)
         try:
             await consumer.open()
@@ -348,6 +357,105 @@ class Client:
             await consumer.abandon(closed("consumer"))
             raise
         return consumer
+
+    async def work(
+        self,
+        topic: str,
+        subscription: str,
+        handler: Callable[[Job], object],
+        *,
+        concurrency: int = 1,
+        time_limit_ms: Span = 3_600_000,
+        shutdown_timeout_ms: Span = 25_000,
+        key_ordered: bool = False,
+        stop: Stop | None = None,
+        name: str = "",
+        ack_timeout_ms: Span = 0,
+        max_deliveries: int = 0,
+    ) -> None:
+        """Calls ``handler`` for each job of a queue, until the worker is stopped.
+
+        If the handler returns, its job is acknowledged. If it raises an exception, that is logged,
+        and the job is retried after the queue's back-off; see also `Retry` and `Reject`. The call
+        extends the locks of running jobs, waits for the topic, and retries through outages. It
+        creates a missing queue at the topic's first message.
+
+        The worker has a dedicated thread and connections, so a blocked event loop loses no lock.
+        Cancelling the call cancels the handlers without waiting for the shutdown timeout.
+
+        Args:
+            topic: A topic name, or ``andyx://tenant/product/component/topic``.
+            subscription: The name of the queue.
+            handler: Gets a `Job`. A coroutine function runs as a task on your event loop, and a
+                plain function runs on a thread.
+            concurrency: How many handlers can run at a time, from 1 to 10,000.
+            time_limit_ms: After this time, a handler is cancelled, and its job is not extended
+                anymore. Its slot stays taken until it returns.
+            shutdown_timeout_ms: How long a shutdown waits for the running handlers. It then cancels
+                them, waits 3 more seconds, and gives their jobs back.
+            key_ordered: Runs the jobs of each key one at a time, in order. If false, the setting of
+                an existing queue applies.
+            stop: An event of `threading` or `asyncio` that starts the shutdown. Without it, a call
+                on the main thread uses SIGTERM and SIGINT, unless your program handles them.
+            name: The consumer's name, which must be unique within the queue.
+            ack_timeout_ms: How long a job stays locked if this process freezes. 0 means the
+                queue's value.
+            max_deliveries: A job becomes a dead letter after this many failed deliveries. 0 means
+                the queue's value.
+
+        Raises:
+            Error: The worker cannot continue, and has cancelled its handlers. For example, the
+                topic was deleted, the subscription is not a queue (``subscription_conflict``), or
+                the server is too old (``unsupported_version``).
+            Unavailable: The server did not confirm the last acknowledgements of the shutdown.
+        """
+        self._check_open()
+        call = WorkCall(
+            self._queue_options(
+                topic, subscription, key_ordered, name, ack_timeout_ms, max_deliveries
+            ),
+            Handlers(handler, asyncio.get_running_loop()),
+            WorkOptions.of(concurrency, time_limit_ms, shutdown_timeout_ms, stop),
+        )
+        self._add_work_call(call)
+        await call.run_on_thread(self._cluster)
+
+    def _queue_options(
+        self,
+        topic: str,
+        subscription: str,
+        key_ordered: bool,
+        name: str,
+        ack_timeout_ms: Any,
+        max_deliveries: int,
+    ) -> ConsumerOptions:
+        timing = self._options
+        return ConsumerOptions(
+            topic=topic,
+            subscription=subscription,
+            name=name,
+            type=SubscriptionType.QUEUE,
+            mode=None,
+            start=Start.earliest(),
+            create=True,
+            key_ordered=key_ordered,
+            priority=0,
+            take_over=False,
+            ack_timeout_ms=ack_timeout_ms,
+            max_deliveries=max_deliveries,
+            credit_bytes=16 * 1024 * 1024,
+            credit_messages=None,
+            max_unconfirmed_acks=0,
+            answer_timeout_ms=timing.request_timeout_ms,
+            on_assigned=None,
+            backoff_min_ms=timing.backoff_min_ms,
+            backoff_max_ms=timing.backoff_max_ms,
+            request_timeout_ms=timing.request_timeout_ms,
+        )
+
+    def _add_work_call(self, call: WorkCall) -> None:
+        self._work_calls.add(call)
+        call.outcome.add_done_callback(lambda _: self._work_calls.discard(call))
 
     def dead_letters(self, topic: str) -> DeadLetters:
         """Returns the dead letters of a topic. Pass the source topic, not its dead-letter topic."""
@@ -373,9 +481,14 @@ class Client:
         process.untrack(self)
         self._closed = True
         reason = closed("client")
+        calls = tuple(self._work_calls)
+        for call in calls:
+            call.abandon(reason)
         for part in tuple(self._parts):
             await part.abandon(reason)
         await self._cluster.close()
+        for call in calls:
+            await call.ended()
 
     def _is_orphaned(self) -> bool:
         return self._cluster._loop.is_closed()

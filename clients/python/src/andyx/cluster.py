@@ -172,6 +172,7 @@ class Cluster:
         self.is_inherited = False  # from the parent process, through fork
         self._without_deduplication: set[str] = set()  # topics
         self._warned_of_message_ids: set[str] = set()  # topics
+        self.warned_of_time_unit = False  # in an output or a write of keys
 
     async def start(self, timeout_ms: int) -> None:
         """Connects to the first server that responds.
@@ -230,6 +231,14 @@ class Cluster:
                     raise
                 failures += 1
                 await self._pause(failures)
+
+    def options_for_copy(self) -> ClusterOptions:
+        """Returns options with which another event loop can connect to any node that is known."""
+        return dataclasses.replace(
+            self.options,
+            servers=[link.address for link in self._candidates()],
+            connection=dataclasses.replace(self.options.connection),
+        )
 
     def check_loop(self) -> None:
         """Raises ``bad_argument`` if the caller is in another process or on another event loop."""

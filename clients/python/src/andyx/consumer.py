@@ -10,15 +10,16 @@ import random
 import secrets
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator
 from types import TracebackType
 
 from . import checks
 from .cluster import Cluster, TopicMetadata
 from .connection import Connection, assignment_in
+from .counted_warning import CountedWarning
 from .errors import Closed, Error, again, closed, counted, error, forked
-from .frames import Reply, StreamOpenWriter, Struct
-from .inbox import RETRY_KINDS, Answers, Inbox, MessageBatch
+from .frames import Reply, StreamOpenWriter, Struct, Table
+from .inbox import RETRY_KINDS, Answers, Inbox, JobNews, MessageBatch
 from .offsets import Range, ranges_of
 from .outputs import MAX_PENDING_BYTES, Output, encode_outputs, size_of
 from .routes import PartitionRoute
@@ -33,7 +34,7 @@ from .subscription_settings import (
     type_fields,
 )
 from .subscription_settings import Span as Span
-from .tasks import Tasks, backoff_seconds, call_back
+from .tasks import Tasks, backoff_seconds, call_back, within
 from .topics import topic_path
 from .values import AnswerKind, AnswerKindLike, Message, Start, SubscriptionMode, SubscriptionType
 
@@ -52,6 +53,8 @@ _DEFAULT_UNCONFIRMED_ACKS = 4_096
 _DEFAULT_CREDIT_MESSAGES = 1_000_000
 _MAX_REASON_BYTES = 512
 _MAX_BUFFERED_SECONDS = 0.2  # until a prefetched message of a queue returns for another consumer
+_MAX_IDLE_SECONDS = 10  # since the last attempt to receive, for a consumer that holds a job
+_LIST_SECONDS = 1  # for a request that only serves a warning
 _CONTROL_SECONDS = 0.5  # the period of `_apply_controls`
 _PAUSE_WARNING_SECONDS = 30
 _OUTPUT_WARNING_SECONDS = 60
@@ -155,13 +158,18 @@ class Consumer:
     Delivery is at least once: a message whose acknowledgement was not confirmed may be redelivered.
 
     Use a consumer only on its event loop. Cancelling a task that waits for a message loses nothing.
+    To process the jobs of a queue, use `Client.work`. Tasks that share a consumer would break the
+    order of a key.
     """
+
+    _is_worker = False  # it belongs to `Client.work`
 
     def __init__(self, cluster: Cluster, options: ConsumerOptions) -> None:
         options.check()
         self.topic = topic_path(options.topic)
         """The full path of the topic."""
         self.on_end: Callable[[], object] = lambda: None
+        self._peers: Collection[object] = ()  # the producers and consumers of the same client
         self._cluster = cluster
         self._options = options
         self._loop = asyncio.get_running_loop()
@@ -183,6 +191,7 @@ class Consumer:
         self._withholds = False  # credit, since the application stands still
         self._active_at = self._loop.time()
         self._is_starved = False  # the latest attempt to receive found no message
+        self._polled_at = 0.0  # when that attempt ended
         self._look_seconds = 0.0  # the period of `_look_after_unseen`; 0 until it has started
         self._ack_timeout_ms = options.ack_timeout_ms  # of the stream that was opened last
         self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
@@ -191,6 +200,17 @@ class Consumer:
         self._next_pause_warning = 0.0
         self._next_output_warning = 0.0
         self._next_drop_warning = 0.0
+        self._lost_locks = CountedWarning(
+            "lock_lost",
+            "the locks of %(count)d jobs of %(topic)s were lost, most recently in partition "
+            "%(partition)d, so they may run again elsewhere",
+        )
+        self._late_acks = CountedWarning(
+            "ack_too_late",
+            "the acknowledgements of %(count)d jobs of %(topic)s came too late to count, most "
+            "recently in partition %(partition)d, so they may run again",
+        )
+        self._creates_at_latest = False  # a queue, until the skipped jobs have been reported
         # These have unconfirmed outputs to keys, which the next message of any partition may need.
         self._changing_keys: set[Inbox] = set()
 
@@ -388,6 +408,7 @@ class Consumer:
                 self._wake_next()  # the messages are for somebody else
             raise
         finally:
+            self._polled_at = time.monotonic()
             if timer is not None:
                 timer.cancel()
             if waiter in self._waiters:
@@ -434,11 +455,14 @@ class Consumer:
     def acknowledge(self, messages: Message | Iterable[Message]) -> None:
         """Marks a message, a batch or any iterable of messages as processed.
 
-        Raises an error if the consumer is closed or has stopped.
+        Raises an error if the consumer is closed or has stopped. In a queue, it raises
+        ``bad_argument`` for a job that this client has received from a queue of another topic.
         """
         if self._ended is not None:
             raise again(self._ended)
         if type(messages) is Message:
+            if self._type is SubscriptionType.QUEUE:
+                self._check_origin(messages)
             inbox = self._inboxes[messages.partition]
             if inbox.pipelined and inbox.current != messages.offset:
                 self._answer(AnswerKind.ACKNOWLEDGE, messages, 0)
@@ -466,8 +490,17 @@ class Consumer:
         """
         self._cluster.check_loop()
         self.check_open()
-        encoded, changes_keys = await encode_outputs(self._cluster, message.partition, outputs)
+        self._check_origin(message)
+        self._queue_outputs(message, *await self._prepare_outputs(message, outputs))
+
+    async def _prepare_outputs(
+        self, message: Message, outputs: Iterable[Output]
+    ) -> tuple[list[Table], bool]:
+        prepared = await encode_outputs(self._cluster, message.partition, outputs)
         await self._wait_for_output_room()
+        return prepared
+
+    def _queue_outputs(self, message: Message, encoded: list[Table], changes_keys: bool) -> None:
         self.check_open()
         self._output_bytes += size_of(encoded)
         inbox = self._inboxes[message.partition]
@@ -593,16 +626,56 @@ class Consumer:
     ) -> None:
         self.check_open()
         if isinstance(messages, MessageBatch):
+            self._check_origin(messages)
             if ranges := messages._answerable():
                 self._answer_ranges(kind, messages.partition, ranges, delay_ms, reason)
             return
         if isinstance(messages, Message):
             messages = [messages]
         offsets: dict[int, list[int]] = {}
+        is_queue = self._type is SubscriptionType.QUEUE
         for message in messages:
+            if is_queue:
+                self._check_origin(message)
             offsets.setdefault(message.partition, []).append(message.offset)
         for partition, found in offsets.items():
             self._answer_ranges(kind, partition, ranges_of(found), delay_ms, reason)
+
+    def _check_origin(self, messages: Message | Iterable[Message]) -> None:
+        """Rejects the jobs of another topic, whose offsets would finish jobs of this queue.
+
+        It is thread-safe, and does not affect the iteration of a batch.
+        """
+        if self._type is not SubscriptionType.QUEUE or len(self._peers) < 2:
+            return
+        if isinstance(messages, MessageBatch):
+            messages = messages[:1]
+        for message in [messages] if isinstance(messages, Message) else messages:
+            if self._holds(message):
+                continue
+            for other in tuple(self._peers):
+                if isinstance(other, Consumer) and other.topic != self.topic:
+                    if other._holds(message):
+                        raise Error(
+                            "bad_argument",
+                            f"the message is from {other.topic}, but this consumer is for "
+                            f"{self.topic}",
+                            remedy="Respond on the consumer that has received the message.",
+                        )
+
+    def _holds(self, message: Message) -> bool:
+        if message.partition >= len(self._inboxes):
+            return False
+        return self._inboxes[message.partition].jobs.holds(message.offset, message.append_time_us)
+
+    def jobs_changed(self, news: JobNews, inbox: Inbox, offsets: list[int]) -> None:
+        """For internal use."""
+        if news is not JobNews.FINISHED and inbox.takes_claims:
+            self._lost_locks.add(len(offsets), self.topic, inbox.partition)
+
+    def _note_late(self, partition: int, count: int) -> None:
+        if self._type is SubscriptionType.QUEUE and self._ended is None:
+            self._late_acks.add(count, self.topic, partition)
 
     def _answer_ranges(
         self, kind: AnswerKind, partition: int, ranges: list[Range], delay_ms: int, reason: str = ""
@@ -822,13 +895,21 @@ class Consumer:
             left = inbox.queue[0].arrived + _MAX_BUFFERED_SECONDS - now
             if left > 0:
                 waits.append(left)
-            elif self._is_starved or self._waiters:
+            elif self._waiters or self._is_idle(now):
                 # A worker that polls briefly and then sleeps would never get a message.
                 waits.append(_MAX_BUFFERED_SECONDS)
             else:
                 self._give_back_unseen(inbox)
         if waits:
             self._call_later(min(waits), self._give_back_stale)
+
+    def _is_idle(self, now: float) -> bool:
+        """Returns false for a worker that has stopped receiving, and only finishes its jobs."""
+        if not self._is_starved or self._is_worker:  # A worker with a free slot always waits.
+            return False
+        if now < self._polled_at + _MAX_IDLE_SECONDS:
+            return True
+        return not any(inbox.in_hand for inbox in self._inboxes)
 
     def _give_back_unseen(self, inbox: Inbox) -> None:
         self._withholds = True
@@ -876,6 +957,20 @@ class Consumer:
                 self._options.start = Start.of("earliest")
             await asyncio.sleep(0.25)
 
+    async def _would_create_at_latest(self) -> bool:
+        """Returns whether the subscription is a new queue that skips the topic's earlier jobs."""
+        options = self._options
+        is_latest = options.start == Start.latest()
+        if options.type is not SubscriptionType.QUEUE or not options.create or not is_latest:
+            return False
+        try:
+            listing = self._cluster.call("SubscriptionList", {"topic": self.topic})
+            table = (await within(_LIST_SECONDS, listing)).table
+        except (Error, asyncio.TimeoutError):
+            return False
+        names = [table.Subscriptions(i).Name() for i in range(table.SubscriptionsLength())]
+        return options.subscription.encode(errors="replace") not in names
+
     async def open(self) -> None:
         """For internal use. Attaches to the subscription and opens the assigned partitions."""
         if self._options.type is SubscriptionType.QUEUE:
@@ -883,6 +978,7 @@ class Consumer:
         if self._options.delete_after_idle_ms:
             await node_with_filters(self._cluster)
         await self._wait_for_topic()
+        self._creates_at_latest = await self._would_create_at_latest()
         self._attach()
         assert self._attached is not None
         reason = await self._attached
@@ -969,6 +1065,8 @@ class Consumer:
         for timer in (*self._timers.values(), self._reopen_timer):
             if timer is not None:
                 timer.cancel()
+        self._lost_locks.flush()
+        self._late_acks.flush()
         self._tasks.cancel()
         if self._attached is not None and not self._attached.done():
             self._attached.set_result(reason)
@@ -1057,7 +1155,7 @@ class Consumer:
                             "topic": self.topic,
                             "subscription": options.subscription,
                             **type_fields(options.type, options.mode),
-                            "adopt_type": options.type is None,
+                            "adopt_type": options.type is None or self._is_worker,
                             "adopt_mode": options.mode is None
                             and options.type is not SubscriptionType.QUEUE,
                             "start": Struct("Start", options.start),
@@ -1214,9 +1312,13 @@ class Consumer:
         """What the server and we know of the streams does not fit together."""
         if self._ended is not None:
             return
-        self._drop_streams()
+        retriable = retriable and not self._is_overdue()
+        if retriable and any(inbox.takes_claims for inbox in self._inboxes):
+            self._refused.clear()  # Closing the other streams would release their jobs.
+        else:
+            self._drop_streams()
         self._forget_coordinator()
-        if retriable and not self._is_overdue():
+        if retriable:
             self._attach(self._pause())
         else:
             self._stop(reason)
@@ -1247,7 +1349,7 @@ class Consumer:
             epoch = self._assignment.get(partition)
             if epoch is None:
                 stream.retire()
-            elif stream.epoch != epoch or stream.retiring:
+            elif not stream.outlasts(epoch) or stream.retiring:
                 del self._streams[partition]
                 stream.close(keep=True)
         if self._assignment and max(self._assignment) >= len(self._routes):
@@ -1345,6 +1447,8 @@ class Consumer:
                 "pipelined": self._options.max_unconfirmed_acks != 0,
                 "adaptive": self._is_adaptive,
                 "max_unconfirmed_acks": self._own_unconfirmed_acks(),
+                "session": self._session if self._type is SubscriptionType.QUEUE else 0,
+                "worker": self._is_worker,
             }
         )
 
@@ -1393,11 +1497,22 @@ class Consumer:
             self._report_no_dead_letters()
             self.answers_settled()
         self._watch_ack_timeout(inbox)
+        if self._creates_at_latest and self._streams[partition].floor:
+            self._creates_at_latest = False
+            _log.warning(
+                "the new queue %s starts after the jobs that were already sent to %s. To run them, "
+                'reset it, or create a queue with start="earliest" or work().',
+                self._options.subscription,
+                self.topic,
+                extra={"code": "earlier_jobs_skipped"},
+            )
         self._refused.pop(partition, None)
         self._retries.pop(partition, None)
         if self._streams[partition].serves(self._assignment.get(partition)):
             self._missing.discard(partition)
             self._check_complete()
+        elif not self._streams[partition].retiring:  # It has no claims, unlike its predecessor.
+            self._loop.call_soon(self._apply_assignment)
 
     def _take_stream(self, partition: int) -> PartitionStream:
         if partition in self._assignment:
@@ -1411,11 +1526,13 @@ class Consumer:
         the same again, if it is still ours then. Who is refused again and again attaches anew.
         """
         stream = self._take_stream(partition)
-        if self._coordinator is None:  # the next attachment will say what is ours
-            stream.end(keep=True)
-            return
+        keep = self._coordinator is None
+        if self._inboxes[partition].takes_claims:  # Only a reset ends it with this code.
+            keep = reason.code != "stale_attach"
         # What was given speaks of the past: after a reset these messages come again.
-        stream.end(keep=False)
+        stream.end(keep)
+        if self._coordinator is None:  # the next attachment will say what is ours
+            return
         self._refused[partition] = self._refused.get(partition, 0) + 1
         if self._refused[partition] > _REFUSALS_BEFORE_ATTACHING:
             self._start_over(reason, True)
@@ -1506,9 +1623,14 @@ class Consumer:
         while len(self._routes) < len(topic.partitions):
             self._routes.append(PartitionRoute())
         while len(self._inboxes) < len(topic.partitions):
-            self._inboxes.append(Inbox(len(self._inboxes), self._key_ordered))
+            inbox = self._new_inbox(len(self._inboxes))
+            inbox.on_late = functools.partial(self._note_late, inbox.partition)
+            self._inboxes.append(inbox)
         for route, main in zip(self._routes, topic.partitions):
             route.learned(main.main, main.main_epoch, main.version)
+
+    def _new_inbox(self, partition: int) -> Inbox:
+        return Inbox(partition, self._key_ordered)
 
     def _leave_replaced(self) -> None:
         """What silent nodes had and others have now.

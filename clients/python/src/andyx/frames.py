@@ -30,6 +30,7 @@ MAX_RANGES = 10_000  # of one Answer
 KEY_ABSENT = 2**64 - 1  # the offset of an absent key
 RANGE = struct.Struct("<QQ")  # OffsetRange
 
+_CLAIM = struct.Struct("<Qq")
 _U16 = struct.Struct("<H")
 _I32 = struct.Struct("<i")
 _U32 = struct.Struct("<I")
@@ -204,13 +205,31 @@ def _pause() -> _Template:
 class StreamOpenWriter:
     """Writes the requests for the streams of a consumer."""
 
+    _NUMBERS = "partition attach_epoch* stream"
+
     def __init__(self, fields: Mapping[str, Any]) -> None:
         """``fields``: those that are the same for all."""
-        self._template = _Template("StreamOpen", fields, "partition attach_epoch* stream", 0)
+        self._fields = fields
+        self._template = _Template("StreamOpen", fields, self._NUMBERS, 0)
 
-    def write(self, correlation_id: int, partition: int, epoch: int, stream: int) -> bytes:
-        """The frame for one."""
-        return bytes(self._template.fill(0, correlation_id, partition, epoch, stream))
+    def write(
+        self,
+        correlation_id: int,
+        partition: int,
+        epoch: int,
+        stream: int,
+        claims: Sequence[tuple[int, int]] = (),
+    ) -> bytes:
+        """The frame for one. Each claim is an offset and an append time."""
+        numbers = correlation_id, partition, epoch, stream
+        if not claims:
+            return bytes(self._template.fill(0, *numbers))
+        # Written first, the claims are last. The placeholder only needs the size of a claim.
+        fields = {"claims": [Struct("OffsetRange", (0, 0))], **self._fields}
+        template = _Template("StreamOpen", fields, self._NUMBERS, _CLAIM.size)
+        head = template.fill(_CLAIM.size * len(claims), *numbers)
+        _U32.pack_into(head, len(head) - 4, len(claims))
+        return b"".join([head, *(_CLAIM.pack(*claim) for claim in claims)])
 
 
 def write_credit(correlation_id: int, stream: int, size: int, messages: int) -> bytes:

@@ -7,15 +7,17 @@ Works on ranges: nothing here is done for each message, but where its answer is 
 from __future__ import annotations
 
 import dataclasses
+import enum
 import time
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate, compress, repeat
 from operator import length_hint
 from typing import Any
 
 from .batch import Columns, read_run
+from .claims import Claims, JobTable, select
 from .errors import Error
 from .expiries import Expiries, ExpiryFilter
 from .frames import Table
@@ -23,8 +25,9 @@ from .offsets import OffsetSet, Range, count_of, join, ranges_of
 from .values import AnswerKind, Message
 
 MOST_RANGES = 10_000  # of one request
-_FINAL_KINDS = AnswerKind.ACKNOWLEDGE, AnswerKind.SKIP, AnswerKind.DEAD_LETTER
+FINAL_KINDS = AnswerKind.ACKNOWLEDGE, AnswerKind.SKIP, AnswerKind.DEAD_LETTER
 RETRY_KINDS = AnswerKind.UNACKNOWLEDGE, AnswerKind.GIVE_BACK
+_LOCK_KINDS = *RETRY_KINDS, AnswerKind.EXTEND  # these require the lock of a job
 _UNSEEN_KINDS = AnswerKind.GIVE_BACK, AnswerKind.EXPIRED
 _MOST_READ_BYTES = 4 * 1024 * 1024
 
@@ -232,10 +235,25 @@ class Answers:
     """These belong to an acknowledgement of one message, which is never merged with others."""
     attempts: int = 0
     """How often they were sent."""
+    claims: Claims = dataclasses.field(default_factory=dict)
+    """The jobs that a new stream claims for these answers. Only those in ``ranges`` count."""
+
+
+class JobNews(enum.Enum):
+    """What the server reports about jobs that the application holds."""
+
+    LOST = enum.auto()
+    """Their locks have ended, but an acknowledgement can still count."""
+    FINISHED = enum.auto()
+    """They have succeeded elsewhere."""
+    VOID = enum.auto()
+    """Their offsets may belong to other jobs now, so they must get no response."""
 
 
 class Inbox:
     """Of one partition."""
+
+    is_worker = False  # its streams set StreamOpen.worker
 
     def __init__(self, partition: int, key_ordered: bool = False) -> None:
         self.partition = partition
@@ -264,6 +282,10 @@ class Inbox:
         self.max_unconfirmed = 0  # a pipelined stream pauses at this many unconfirmed answers
         self.lockstep = False  # each message waits until the previous answer is confirmed
         self.one_at_a_time = False  # the stream is pipelined, or belongs to a queue
+        self.takes_claims = False  # see "Claims and workers" in docs/protocol.md
+
+        self.jobs = JobTable()  # of a queue: the part of `in_hand` that a stream can claim
+        self.on_late: Callable[[int], None] = lambda _: None  # gets the number of late acks
 
         # These apply if messages are handed out one at a time.
         self.is_offered = False  # it is in the consumer's list of ready partitions
@@ -289,6 +311,7 @@ class Inbox:
     def add(self, received: Received) -> bool:
         """What came. False: nothing of it is for the application."""
         if self.in_hand:
+            self.jobs.regain(received.ranges)
             for first, last in received.ranges:
                 for copy in self.in_hand.common(first, last):
                     self.copies.add(*copy)
@@ -360,7 +383,10 @@ class Inbox:
         elif self.ack_timeout_ms:
             self.recent.add(offset, offset)
         try:
-            return MessageBatch(self.partition, received.take_first())
+            only = received.take_first()
+            if not self.pipelined:
+                self.jobs.add(offset, only.append_times_us[0])
+            return MessageBatch(self.partition, only)
         finally:
             received.credit_messages -= 1
             self.credit_messages += 1
@@ -466,6 +492,7 @@ class Inbox:
             self.given_back.add(first, last)
             self.in_hand.remove(first, last)
             self.copies.remove(first, last)
+        self.jobs.remove(ranges)
         self._drop_unseen(ranges)
 
     def _drop_unseen(self, ranges: list[Range]) -> None:
@@ -486,6 +513,75 @@ class Inbox:
                 self.credit_bytes += received.credit_bytes
                 self.credit_messages += received.credit_messages
         self.queue = left
+
+    # ---- The locks of a queue ----
+
+    def claims(self) -> list[tuple[int, int]]:
+        """Returns the offsets and append times that the next stream claims."""
+        if not self.takes_claims:
+            return []
+        return self.jobs.claims(select(one.claims, one.ranges) for one in self.answers)
+
+    def locks_lost(self, ranges: list[Range]) -> list[int]:
+        """Drops the prefetched ones of these jobs, and returns those that the application holds."""
+        self.note()
+        for first, last in ranges:
+            self.copies.remove(first, last)
+            self.recent.remove(first, last)
+        self._drop_unseen(ranges)
+        self._drop_unsent(ranges, _LOCK_KINDS)
+        return self.jobs.lose(ranges)
+
+    def finished_elsewhere(self, ranges: list[Range]) -> list[int]:
+        """Gives back the prefetched ones of these jobs, and returns those that are in hand."""
+        self.note()
+        prefetched = OffsetSet()
+        for received in self.queue:
+            for first, last in received.ranges:
+                prefetched.add(first, last)
+        unseen = [r for one in ranges for r in prefetched.common(*one)]
+        self._drop_unseen(unseen)
+        for first, last in unseen:
+            self.give_back(first, last)
+        return list(select(self.jobs.locked, ranges))
+
+    def claims_invalid(self, ranges: list[Range]) -> list[int]:
+        """Rejects all responses to these jobs, and returns those that the application holds."""
+        self.note()
+        held = list(select(self.jobs.locked, ranges))
+        self.taken_back(ranges)
+        self._drop_unsent(ranges, tuple(AnswerKind))
+        return held
+
+    def _drop_unsent(self, ranges: list[Range], kinds: tuple[AnswerKind, ...]) -> None:
+        """Sent later, these answers could apply to the next delivery of the same offsets."""
+        gone = OffsetSet()
+        for first, last in ranges:
+            gone.add(first, last)
+        for answers in self.answers:
+            if answers.kind in kinds:
+                self._drop_from(answers, gone)
+        self.answers = deque(one for one in self.answers if one.ranges)
+
+    def _drop_unclaimed_retries(self) -> None:
+        """The next stream can deliver these jobs again before it receives their answers."""
+        for answers in self.answers:
+            if answers.kind in RETRY_KINDS:
+                answers.ranges = ranges_of(list(select(answers.claims, answers.ranges)))
+                self._settle(answers.kind, answers.given - count_of(answers.ranges))
+                answers.given = count_of(answers.ranges)
+        self.answers = deque(one for one in self.answers if one.ranges)
+
+    def _without_lost(self, kind: AnswerKind, ranges: list[Range]) -> list[Range]:
+        """Returns the jobs that are not known to be lost. Another consumer may hold the others."""
+        lost = OffsetSet()
+        for offset in select(self.jobs.lost, ranges):
+            lost.add(offset, offset)
+            self.refused += 1
+            if kind is not AnswerKind.EXTEND:
+                self.in_hand.remove(offset, offset)
+                del self.jobs.lost[offset]
+        return [other for one in ranges for other in lost.others(*one)]
 
     # ---- Back to the server, unseen ----
 
@@ -611,7 +707,7 @@ class Inbox:
         if ranges != [(self.current, self.current)]:
             ours = [other for one in ranges for other in self.given_back.others(*one)]
             self._drop_unseen(ours)
-            if kind in _FINAL_KINDS:
+            if kind in FINAL_KINDS:
                 for first, last in ours:
                     self.answered.add(first, last)
                     self.drops_answered = True
@@ -630,6 +726,8 @@ class Inbox:
             asked = count_of(ranges)
             ranges = [ours for one in ranges for ours in self.given_back.others(*one)]
             self.count_refused(kind, asked - count_of(ranges))
+        if self.jobs.lost and kind in _LOCK_KINDS:
+            ranges = self._without_lost(kind, ranges)
         if not ranges:
             return
         if kind is not AnswerKind.EXTEND:
@@ -643,6 +741,8 @@ class Inbox:
                     self.copies.remove(*copy)
                 self._drop_unseen(gone)
         self._put(kind, delay_ms, ranges, reason, outputs)
+        if kind is not AnswerKind.EXTEND and (self.jobs.locked or self.jobs.lost):
+            self.answers[-1].claims.update(self.jobs.remove(ranges))
 
     def _put(
         self,
@@ -689,9 +789,11 @@ class Inbox:
 
     def _drop_late(self, answers: Answers) -> None:
         """Answers to what went back meanwhile: the server knows that they are too late."""
-        if not self.given_back:
-            return
-        ours = [other for one in answers.ranges for other in self.given_back.others(*one)]
+        if self.given_back:
+            self._drop_from(answers, self.given_back)
+
+    def _drop_from(self, answers: Answers, gone: OffsetSet) -> None:
+        ours = [other for one in answers.ranges for other in gone.others(*one)]
         late = min(count_of(answers.ranges) - count_of(ours), answers.given)
         answers.ranges = ours
         if not ours:
@@ -756,8 +858,10 @@ class Inbox:
     def count_refused(self, kind: AnswerKind, messages: int) -> None:
         """Records answers that came too late to count."""
         self.refused += messages
-        if kind in _FINAL_KINDS:
+        if kind in FINAL_KINDS:
             self.late_acknowledgements += messages
+            if messages:
+                self.on_late(messages)
 
     def refuse(self, kind: AnswerKind, messages: int) -> None:
         """They will not be confirmed."""
@@ -795,11 +899,14 @@ class Inbox:
         """What is answered and not confirmed may come once more."""
         self.note()
         self.answered.clear()
+        self._remember_answered()
+        self.drops_answered = bool(self.answered)
+
+    def _remember_answered(self) -> None:
         for answers in self.answers:
-            if answers.kind in _FINAL_KINDS:
+            if answers.kind in FINAL_KINDS:
                 for first, last in answers.ranges:
                     self.answered.add(first, last)
-        self.drops_answered = bool(self.answered)
 
     def stream_ended(self, unconfirmed: Iterable[Answers], keep: bool) -> None:
         """What was received and not taken comes again, here or elsewhere.
@@ -816,10 +923,12 @@ class Inbox:
                 self._settle(answers.kind, answers.given)
         self.answers = deque(one for one in self.answers if one.kind is not AnswerKind.EXPIRED)
         for answers in reversed(list(unconfirmed)):
-            if keep and answers.kind in _FINAL_KINDS:
+            if keep and answers.kind in FINAL_KINDS:
                 self.answers.appendleft(answers)
             else:
                 self.refuse(answers.kind, answers.given)  # the message is delivered again by itself
+        if self.takes_claims:
+            self._drop_unclaimed_retries()
         if self.key_ordered:
             # No stream is left that could take these back after an unacknowledgement.
             self._forget_unread(self._cut_taken())
@@ -833,6 +942,7 @@ class Inbox:
             for first, last in (*self.in_hand, *self.postponed):
                 self.given_back.add(first, last)
             self.in_hand.clear()
+            self.jobs.clear()
             self.postponed.clear()
         self.answered.clear()
         self.copies.clear()

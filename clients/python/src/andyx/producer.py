@@ -14,9 +14,11 @@ from typing import Any
 
 from . import checks
 from .batch import MAX_BATCH_BYTES, Extras, encode_headers, hash_key, hash_message_id
+from .carrier import HeaderCarrier
 from .checks import MOST_TIME_US
 from .cluster import Cluster, TopicMetadata
 from .connection import Connection
+from .delays import delivery_time, warn_of_wrong_unit
 from .errors import Closed, Error, NotStored, closed, error, forked, send_error
 from .expiry import with_expiry
 from .frames import Reply
@@ -33,6 +35,7 @@ from .values import (
     Acks,
     Compression,
     Delivered,
+    DeliveryTime,
     Header,
     Headers,
     OutMessage,
@@ -120,6 +123,8 @@ class Producer:
     concurrently. If a task is cancelled, the messages that were already accepted are still sent.
     """
 
+    _warned_of_time_unit = False
+
     def __init__(self, cluster: Cluster, options: ProducerOptions) -> None:
         # At most 29 attributes: with more, CPython reads each of them more slowly.
         options.check()
@@ -168,14 +173,16 @@ class Producer:
         headers: Headers | None = None,
         *,
         time_us: Time = 0,
-        deliver_at_us: Time = 0,
+        deliver_at_us: DeliveryTime = 0,
         message_id: bytes | str | None = None,
         partition: int | None = None,
         ttl_ms: Span = 0,
+        delay_ms: Span = 0,
     ) -> Delivered:
         """Sends a message, waits for its acknowledgement, and returns where it is stored.
 
         See `OutMessage` for the arguments. Raises `NotStored` or `MaybeStored` if the send fails.
+        Instead of ``deliver_at_us``, you can pass ``delay_ms``, which counts from now.
         """
         self._cluster.check_loop()
         if self._buffered_bytes >= self._options.buffer_bytes:
@@ -189,6 +196,7 @@ class Producer:
             message_id=message_id,
             partition=partition,
             ttl_ms=ttl_ms,
+            delay_ms=delay_ms,
         )
         self._hurry(sent.batch)
         return await sent
@@ -199,11 +207,12 @@ class Producer:
         key: bytes | None = None,
         headers: Headers | None = None,
         time_us: Time = 0,
-        deliver_at_us: Time = 0,
+        deliver_at_us: DeliveryTime = 0,
         message_id: bytes | str | None = None,
         partition: int | None = None,
         over_limit: bool = False,
         ttl_ms: Span = 0,
+        delay_ms: Span = 0,
     ) -> Sent:
         """Queues a message and returns immediately. This is the fast way to send a stream.
 
@@ -216,8 +225,9 @@ class Producer:
             self._buffered_bytes >= self._buffer_bytes and not over_limit
         ):
             self._refuse()
+        due = delivery_time(deliver_at_us, delay_ms) if deliver_at_us or delay_ms else 0
         if ttl_ms:
-            headers = self.headers_with_ttl(headers, ttl_ms, deliver_at_us)
+            headers = self.headers_with_ttl(headers, ttl_ms, due)
         if type(payload) is not bytes:
             payload = bytes_of("payload", payload)
             if payload is NULL and headers is None:
@@ -228,7 +238,7 @@ class Producer:
             and headers is None
             and partition is None
             and not time_us
-            and not deliver_at_us
+            and not due
             and not message_id
         ):
             extras = None
@@ -242,7 +252,7 @@ class Producer:
                     turns.turn = 0
         else:
             extras, number = self._extras(
-                payload, key, headers, time_us, deliver_at_us, message_id, partition
+                payload, key, headers, time_us, due, message_id, partition
             )
             size += extras.size_bytes()
         if size > self._most_message_bytes:
@@ -414,6 +424,9 @@ class Producer:
         extras = extras_of(key, headers, time_us, deliver_at_us, message_id, payload is NULL)
         if extras.has_nulls:
             self.check_nulls()
+        if deliver_at_us and not self._warned_of_time_unit:
+            if warn_of_wrong_unit(extras.deliver_at_us):
+                self._warned_of_time_unit = True
         if message_id:
             self._cluster.warn_if_message_ids_are_ignored(self.topic)
         if partition is not None:
@@ -1035,6 +1048,8 @@ def extras_of(
 
 def _pairs_of(headers: Headers) -> list[Header]:
     pairs = []
+    if isinstance(headers, HeaderCarrier):
+        headers = headers.headers
     for pair in headers.items() if isinstance(headers, Mapping) else headers:
         if not isinstance(pair, (tuple, list)) or len(pair) != 2 or not isinstance(pair[0], str):
             raise TypeError(f"each header must be a (str, bytes) pair, not {pair!r}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import struct
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
 from . import frames
@@ -13,9 +13,9 @@ from .connection import Connection
 from .errors import Error
 from .expiries import Expiries
 from .frames import Reply
-from .inbox import RETRY_KINDS, Answers, Inbox, Received
+from .inbox import FINAL_KINDS, RETRY_KINDS, Answers, Inbox, JobNews, Received
 from .key_router import ABILITY_KEYS, needs_keys
-from .offsets import Range, join
+from .offsets import Range, count_of, join
 from .values import AnswerKind
 
 _RANGE = frames.RANGE
@@ -44,6 +44,9 @@ class Owner(Protocol):
 
     def outputs_dropped(self, partition: int, answers: Answers) -> None:
         """Reports that the message of these outputs had already been answered."""
+
+    def jobs_changed(self, news: JobNews, inbox: Inbox, offsets: list[int]) -> None:
+        """Reports news about jobs of a queue that the application holds."""
 
     def pause_changed(self, inbox: Inbox, is_paused: bool) -> None:
         """Reports that a pause of the subscription has started or ended."""
@@ -84,6 +87,7 @@ class PartitionStream:
         self.node = node
         self.is_open = False
         self.retiring = False
+        self.floor = 0  # the ack floor when it opened
         self.pause_reason: Error | None = None  # until the next confirmation
         self._owner = owner
         self._inbox = inbox
@@ -97,7 +101,11 @@ class PartitionStream:
 
     def serves(self, epoch: int | None) -> bool:
         """Whether it is open, with this epoch of the partition."""
-        return self.is_open and self.epoch == epoch and not self.retiring
+        return self.is_open and epoch is not None and self.outlasts(epoch) and not self.retiring
+
+    def outlasts(self, epoch: int) -> bool:
+        """Returns whether the stream can continue when the partition has this attach epoch."""
+        return self.epoch == epoch or self._inbox.takes_claims
 
     # ---- Opening and ending ----
 
@@ -109,7 +117,8 @@ class PartitionStream:
         connection = self.connection
         connection.streams[self._number] = self
         correlation_id = connection.new_id()
-        frame = writer.write(correlation_id, self._inbox.partition, self.epoch, self._number)
+        partition, claims = self._inbox.partition, self._inbox.claims()
+        frame = writer.write(correlation_id, partition, self.epoch, self._number, claims)
         connection.submit(correlation_id, frame, self._opened)
 
     def _opened(self, reply: Reply | None, reason: Error | None) -> None:
@@ -131,10 +140,28 @@ class PartitionStream:
             self._inbox.dead_letters = table.DeadLetters()
             self._inbox.ack_timeout_ms = table.AckTimeoutMs()
             self._inbox.max_unconfirmed = table.MaxUnconfirmedAcks()
+            self._inbox.takes_claims = table.TakesClaims()
+            self.floor = table.Floor()
+            if self._inbox.takes_claims:
+                self._apply_rejected_claims(reply)
         self._inbox.stream_opened()
         self._owner.stream_opened(self._inbox.partition)
         self.send_answers()
         self._retire_if_answered()
+
+    def _apply_rejected_claims(self, reply: Reply) -> None:
+        inbox = self._inbox
+        lost, finished, invalid = (_ranges_in(reply, field) for field in (8, 9, 10))
+        if lost:
+            self._report(JobNews.LOST, inbox.locks_lost(lost))
+        if finished:
+            self._report(JobNews.FINISHED, inbox.locks_lost(finished))
+        if invalid:
+            self._report(JobNews.VOID, inbox.claims_invalid(invalid))
+
+    def _report(self, news: JobNews, offsets: list[int]) -> None:
+        if offsets:
+            self._owner.jobs_changed(news, self._inbox, offsets)
 
     def _note_pause(self, reason: Error | None) -> None:
         self.pause_reason = reason if reason is not None and reason.code == "not_in_sync" else None
@@ -194,6 +221,9 @@ class PartitionStream:
             self._timer.cancel()
         self.connection.streams.pop(self._number, None)
         unconfirmed, self._unconfirmed = self._unconfirmed, {}
+        if not keep:
+            self._inbox.note()
+            self._report(JobNews.VOID, [*self._inbox.jobs.locked, *self._inbox.jobs.lost])
         self._inbox.stream_ended(unconfirmed.values(), keep)
         self._owner.answers_settled(self._inbox)
 
@@ -212,6 +242,8 @@ class PartitionStream:
             table = reply.table
             if table.Paused() or table.Resumed():
                 self._owner.pause_changed(inbox, table.Paused())
+            elif inbox.takes_claims:
+                self._apply_job_news(reply)
             return
         if inbox.is_subscription_paused:
             self._owner.pause_changed(inbox, False)
@@ -234,6 +266,14 @@ class PartitionStream:
             self._owner.received(inbox)
         else:
             self._owner.work_due(inbox)
+
+    def _apply_job_news(self, reply: Reply) -> None:
+        inbox = self._inbox
+        if finished := _ranges_in(reply, 9):
+            self._report(JobNews.FINISHED, inbox.finished_elsewhere(finished))
+        if lost := _ranges_in(reply, 10):
+            self._report(JobNews.LOST, inbox.locks_lost(lost))
+        self._owner.work_due(inbox)
 
     def grant_credit(self) -> None:
         """For what the application has taken."""
@@ -304,8 +344,10 @@ class PartitionStream:
             self._restart(reason)
 
     def _restart(self, reason: Error) -> None:
-        # A retiring stream has no successor that could repeat its answers.
-        self.close(keep=not self.retiring, unseen=self._inbox.take_unseen())
+        # StreamClose would release the jobs that the next stream claims.
+        if self.retiring or not self._inbox.takes_claims:
+            # A retiring stream has no successor that could repeat its answers.
+            self.close(keep=not self.retiring, unseen=self._inbox.take_unseen())
         self._owner.stream_lost(self._inbox.partition, reason)
 
     def _send(
@@ -315,11 +357,14 @@ class PartitionStream:
         delay_ms: int,
         text: str = "",
         outputs: Sequence[frames.Table] = (),
+        on_confirmed: Callable[[], object] | None = None,
     ) -> int:
         connection = self.connection
         correlation_id = connection.new_id()
 
         def replied(reply: Reply | None, reason: Error | None) -> None:
+            if on_confirmed is not None and reply is not None and not self._ended:
+                on_confirmed()
             if not self._ended and correlation_id in self._unconfirmed:
                 if outputs and reply and reply.body == "Done" and reply.table.OutputsDropped():
                     answers = self._unconfirmed[correlation_id]
@@ -337,6 +382,9 @@ class PartitionStream:
             return  # connection_lost() follows
         inbox = self._inbox
         self._note_pause(reason)
+        if reason is not None and reason.code == "stale_attach" and inbox.takes_claims:
+            self.closed(reason)  # The subscription was reset, so no answer is repeated.
+            return
         if reason is not None and (reason.retriable or reason.code in _LOST):
             if any(one.outputs for one in self._unconfirmed.values()):
                 self._restart(reason)  # The next stream repeats them in their original order.
@@ -366,14 +414,27 @@ class PartitionStream:
             return
         else:
             inbox.answers_refused(answers)
+            is_rejected = answers.kind in FINAL_KINDS and count_of(answers.ranges) == 1
+            if is_rejected and inbox.is_worker and inbox.drops_answered:
+                self._restart(reason)  # The stream may hold a redelivery that was dropped.
+                return
         self._owner.answers_settled(inbox)
         self.send_answers()
         self._retire_if_answered()
 
-    def answer_apart(self, kind: AnswerKind, ranges: list[Range]) -> None:
+    def answer_apart(
+        self,
+        kind: AnswerKind,
+        ranges: list[Range],
+        on_confirmed: Callable[[], object] | None = None,
+    ) -> None:
         """Beside the answers of the application. Refused, the messages come again."""
         if not self.is_open or self._ended:
             return
         ranges = join(ranges)
         for at in range(0, len(ranges), frames.MAX_RANGES):
-            self._send(kind, ranges[at : at + frames.MAX_RANGES], 0)
+            self._send(kind, ranges[at : at + frames.MAX_RANGES], 0, on_confirmed=on_confirmed)
+
+
+def _ranges_in(reply: Reply, field: int) -> list[Range]:
+    return [(first, last) for first, last in reply.structs(field, _RANGE) if first <= last]

@@ -23,6 +23,7 @@ _ABILITY_QUEUES = 1 << 6  # in HelloReply.abilities
 _ABILITY_FILTERS = 1 << 9
 _ABILITY_ACK_LIMITS = 1 << 11
 ABILITY_CONTROLS = 1 << 11
+_ABILITY_WORKERS = 1 << 16
 
 Span = float | datetime.timedelta
 """A duration in milliseconds, or a timedelta."""
@@ -118,6 +119,11 @@ async def node_with_ack_limits(cluster: Cluster) -> int:
 async def node_with_controls(cluster: Cluster, feature: str) -> int:
     """Returns a node that supports pausing, rate limits, expiry and cancelling."""
     return await _node_with(cluster, ABILITY_CONTROLS, needs_newer_server(feature, "0.5.0"))
+
+
+async def node_with_workers(cluster: Cluster) -> int:
+    """Returns a node that supports worker streams."""
+    return await _node_with(cluster, _ABILITY_WORKERS, needs_newer_server("work()", "0.7.0"))
 
 
 async def _node_with(cluster: Cluster, ability: int, too_old: Error) -> int:

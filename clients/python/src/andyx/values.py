@@ -7,7 +7,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
+from .carrier import HeaderCarrier
 from .checks import MOST_TIME_US, microseconds, whole
+from .delays import Delay, checked_delay
 from .errors import Error
 
 Word = TypeVar("Word", bound="Words")
@@ -178,8 +180,11 @@ SubscriptionTypeLike = SubscriptionType | Literal["unique", "failover", "shared"
 Time = float | datetime.datetime
 """A time in microseconds since the Unix epoch, or a datetime."""
 
+DeliveryTime = Time | Delay
+"""A time, or the delay that `OutMessage.delayed` has set."""
+
 Header = tuple[str, bytes]
-Headers = Mapping[str, bytes] | Iterable[Header]
+Headers = Mapping[str, bytes] | Iterable[Header] | HeaderCarrier
 
 
 class _Null(bytes):
@@ -314,8 +319,11 @@ class OutMessage(NamedTuple):
     """A mapping from names to bytes, or a sequence of pairs if names repeat."""
     time_us: Time = 0
     """The timestamp, as a datetime or in microseconds since the Unix epoch. 0 means now."""
-    deliver_at_us: Time = 0
-    """The earliest delivery time, at most 366 days ahead. 0 means no delay."""
+    deliver_at_us: DeliveryTime = 0
+    """The earliest delivery time, at most 366 days ahead. 0 means no delay.
+
+    To specify a duration instead, use `delayed`, or ``delay_ms`` of a send method.
+    """
     message_id: bytes | str | None = None
     """The server stores each id only once within the topic's deduplication window.
 
@@ -328,3 +336,10 @@ class OutMessage(NamedTuple):
 
     It replaces the header ``andyx-expires``. 0 means no TTL.
     """
+
+    def delayed(self, delay_ms: float | datetime.timedelta) -> OutMessage:
+        """Returns a copy that is delivered this long after it is sent.
+
+        Raises ``bad_argument`` if the delay is negative, or if ``deliver_at_us`` is set too.
+        """
+        return self._replace(deliver_at_us=checked_delay(self.deliver_at_us, delay_ms))
