@@ -59,6 +59,11 @@ enum class InjectedFault : std::uint8_t {
   kBackoffFreesKey,          // a message that waits for its back-off does not block its key
   kBackoffForgotten,         // a new main redelivers without the rest of the back-off
   kDelayIgnored,             // a delayed message is delivered as soon as delivery reaches it
+  kLateAckRejected,  // the ack of a job whose lock has expired fails while another worker holds it
+  kClaimsIgnored,    // a new main delivers without waiting for the workers of its predecessor
+  kWorkerSharesKey,  // a worker gets the next job of a key that it already holds
+  kBusyKeysNotDeferred,  // the backlog of a busy key fills the look-ahead permanently
+  kLockNeverExpires,     // an extension removes the deadline of a lock
   // In key requests.
   kKeysSkipSecondTailCheck,     // a message that is appended while a row is read is missed
   kKeysAnsweredBeforeCommit,    // a result does not wait until its message is committed

@@ -33,8 +33,9 @@ inline constexpr std::uint64_t kListsProblems = 1U << 14U;    // ProblemList and
 // UpgradeFinish. Both are new in 0.6.0.
 inline constexpr std::uint64_t kFinishesUpgrades = kListsProblems;
 inline constexpr std::uint64_t kDemotesNodes = 1U << 15U;  // NodeDemote
+inline constexpr std::uint64_t kKnowsWorkers = 1U << 16U;  // StreamOpen.worker and .claims
 
 // The abilities of this version, except for kTakesSecret, which depends on the configuration.
-inline constexpr std::uint64_t kCurrentAbilities = ((kDemotesNodes << 1U) - 1) & ~kTakesSecret;
+inline constexpr std::uint64_t kCurrentAbilities = ((kKnowsWorkers << 1U) - 1) & ~kTakesSecret;
 
 }  // namespace andyx

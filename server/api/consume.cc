@@ -4,7 +4,11 @@
 #include <memory>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "protocol/base/job_limits.h"
 #include "protocol/base/kafka_group_name.h"
+#include "protocol/base/try_done.h"
 #include "server/api/outputs.h"
 #include "server/broker/assembly/routing.h"
 #include "server/broker/loop/core_loop.h"
@@ -254,6 +258,29 @@ struct StreamOpening : StreamRequest {
   SubscriptionId subscription = 0;
 };
 
+// Removes the session if the cluster cannot store it yet.
+Status check_claims(const Image& image, StreamRequest& request) {
+  auto& claims = request.claims->requested;
+  if (claims.size() > limits::kMaxClaims ||
+      std::ranges::adjacent_find(claims, std::ranges::greater_equal{},
+                                 &Claims::Requested::offset) != claims.end())
+    return fail(
+        ErrorCode::kBadArgument,
+        fmt::format("a stream can claim at most {} jobs, and their offsets must be ascending",
+                    limits::kMaxClaims));
+  if (request.options.worker && request.options.session == 0)
+    return fail(ErrorCode::kBadArgument, "the stream of a worker must specify a session");
+  if (image.feature_level < FeatureLevel::kVersion070) {
+    if (request.options.worker)
+      return fail(ErrorCode::kUnsupportedVersion,
+                  "workers require feature level 5, which this cluster has not reached",
+                  "Upgrade all nodes to version 0.7.0 or later, and finish the upgrade.");
+    request.options.session = 0;
+  }
+  if (request.options.session == 0) claims.clear();
+  return {};
+}
+
 void open_stream(Session& session, const StreamOpening& request, bool proved_main,
                  Done<StreamOpened> done) {
   CoreLoop& here = session.loop();
@@ -266,23 +293,29 @@ void open_stream(Session& session, const StreamOpening& request, bool proved_mai
         auto subscription = may_open(partition, request.subscription);
         if (!subscription) return done(std::unexpected(subscription.error()));
         const bool needs_record = needs_record_first(partition, (*subscription)->record());
-        if (proved_main || (!needs_record && !MainProofs::is_needed(partition)))
-          return (*subscription)->open_stream(key, std::move(to), request.options, std::move(done));
+        const bool has_read_claims = request.claims->requested.empty();
+        if (has_read_claims &&
+            (proved_main || (!needs_record && !MainProofs::is_needed(partition))))
+          return (*subscription)
+              ->open_stream(key, std::move(to), request.options, *request.claims, std::move(done));
         // By way of the session's loop: it may have ended meanwhile, or closed the stream, or given
         // its number to another one.
-        StatusDone open = [&here, request, key, id = partition.id(),
+        StatusDone open = [&here, request, key, has_read_claims, id = partition.id(),
                            done = std::move(done)](const Status& proved) mutable {
           if (!proved) return done(std::unexpected(proved.error()));
-          here.net_loop().post([&here, request, key, id, done = std::move(done)]() mutable {
-            auto* now = here.find_session(key.connection);
-            const auto* stream = now == nullptr ? nullptr : now->find_stream(request.stream);
-            if (stream != nullptr && stream->partition == id &&
-                stream->subscription == request.subscription)
-              return open_stream(*now, request, true, std::move(done));
-            done(
-                fail(ErrorCode::kUnknownStream, "the stream was closed while it was being opened"));
-          });
+          here.net_loop().post(
+              [&here, request, key, has_read_claims, id, done = std::move(done)]() mutable {
+                auto* now = here.find_session(key.connection);
+                const auto* stream = now == nullptr ? nullptr : now->find_stream(request.stream);
+                if (stream != nullptr && stream->partition == id &&
+                    stream->subscription == request.subscription)
+                  return open_stream(*now, request, has_read_claims, std::move(done));
+                done(fail(ErrorCode::kUnknownStream,
+                          "the stream was closed while it was being opened"));
+              });
         };
+        if (!has_read_claims)
+          return read_claims(partition, request.subscription, request.claims, std::move(open));
         MainProofs& proofs = partition.main_proofs();
         if (needs_record) return proofs.prove_by_record(partition, std::move(open));
         proofs.prove(partition, std::move(open));
@@ -293,8 +326,8 @@ void open_stream(Session& session, const StreamOpening& request, bool proved_mai
 
 void open_stream(Admitted<Action::kStreamOpen> admitted, const StreamRequest& asked,
                  Done<StreamOpened> done) {
-  const StreamOpening request{asked, admitted.resource().topic,
-                              static_cast<SubscriptionId>(admitted.resource().id)};
+  StreamOpening request{asked, admitted.resource().topic,
+                        static_cast<SubscriptionId>(admitted.resource().id)};
   Session& session = admitted.session();
   CoreLoop& here = admitted.loop();
   const PartitionRecord* record = here.image().find_partition(request.topic, request.partition);
@@ -313,6 +346,7 @@ void open_stream(Admitted<Action::kStreamOpen> admitted, const StreamRequest& as
         "the ack timeout exceeds the limit of " + std::to_string(limits::kMaxAckTimeoutMs) + " ms",
         "Use a shorter ack timeout, and extend it for messages that need more time."));
   }
+  ANDYX_TRY_DONE(done, check_claims(here.image(), request));
   open_stream(session, request, false, std::move(done));
 }
 

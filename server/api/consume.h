@@ -13,6 +13,7 @@
 
 #include "common_generated.h"
 #include "server/api/admission.h"
+#include "server/broker/subscription/claims.h"
 #include "server/broker/subscription/stream_opened.h"
 #include "server/core/subscription/coordinator_core.h"
 #include "server/core/subscription/output_rules.h"
@@ -56,6 +57,7 @@ struct StreamRequest {
   std::uint32_t stream = 0;  // the session's number for it; one that is open under it ends
   std::uint32_t partition = 0;
   SubscriptionCore::StreamOptions options;
+  std::shared_ptr<Claims> claims = std::make_shared<Claims>();
 };
 void open_stream(Admitted<Action::kStreamOpen> admitted, const StreamRequest& asked,
                  Done<StreamOpened> done);
@@ -72,7 +74,7 @@ struct ConsumerAnswer {
   protocol::AnswerKind kind{};
   std::vector<OffsetRange> ranges;
   std::uint64_t delay_ms = 0;     // of what is given back, until it comes again
-  std::string reason{};           // of dead letters; a long one is truncated
+  std::string reason{};           // of dead letters and nacks; a long one is truncated
   std::vector<Output> outputs{};  // of the acknowledgement of one message; not verified yet
   // Required with outputs. It is set before `done` if they were not all written, because the
   // message had been answered or a target was deleted.

@@ -6,6 +6,7 @@ api_sources = files(
   'applied_deletions.cc',
   'at_position.cc',
   'backups.cc',
+  'busy_groups.cc',
   'cancel.cc',
   'cluster_overview.cc',
   'cluster_requests.cc',

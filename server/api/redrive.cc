@@ -1,6 +1,7 @@
 #include "server/api/redrive.h"
 
 #include <algorithm>
+#include <charconv>
 #include <map>
 #include <utility>
 
@@ -30,6 +31,23 @@ std::string_view last_header(const batch::Record& record, std::string_view name)
   for (const batch::RecordHeader& header : record.headers)
     if (header.name == name) value = header.value;
   return value;
+}
+
+// A producer may have used any partitioner, so the message returns to its original partition unless
+// partitions were added since. A key index accepts a key only in the partition that the topic's
+// partitioner gives.
+std::uint32_t redrive_partition(const Topic& topic, const batch::Record& record,
+                                std::uint32_t dead_partition) {
+  const auto partitions = static_cast<std::uint32_t>(topic.partitions().size());
+  if (!record.key) return dead_partition % partitions;
+  const std::string_view text = last_header(record, "andyx-dead-partition");
+  std::uint32_t original = partitions;
+  std::from_chars(text.data(), text.data() + text.size(), original);
+  if (original < partitions && !topic.effective.key_index &&
+      last_header(record, "andyx-dead-partition-count") == std::to_string(partitions))
+    return original;
+  return batch::partition_of_key(*record.key, partitions,
+                                 static_cast<batch::Partitioner>(topic.effective.partitioner));
 }
 
 // Returns the headers that the message had before it last failed, without earlier redrive marks.
@@ -202,11 +220,7 @@ Result<bool> Resolving::select(const batch::Record& record) {
                   "the subscription in which this dead letter failed does not exist",
                   "Redrive it to all subscriptions, or discard it.");
     }
-    const auto partitions = static_cast<std::uint32_t>(source_->partitions().size());
-    const auto partitioner = static_cast<batch::Partitioner>(source_->effective.partitioner);
-    const std::uint32_t partition =
-        record.key ? batch::partition_of_key(*record.key, partitions, partitioner)
-                   : dead_->index() % partitions;
+    const std::uint32_t partition = redrive_partition(*source_, record, dead_->index());
     Group& group = groups_[{partition, only ? only->id : 0}];
     if (auto added = add_redriven(group.builder, record, only ? failed_in : ""); !added) {
       if (!group.letters.empty()) return false;

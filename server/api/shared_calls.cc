@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "server/api/busy_groups.h"
 #include "server/api/cancel.h"
 #include "server/api/disks.h"
 #include "server/api/pending_outputs.h"
@@ -18,6 +19,8 @@ void serve_shared_call(FromNode admitted, std::uint16_t id, ByteSpan request,
                        Done<std::string> done) {
   CoreLoop& here = admitted.loop();
   switch (static_cast<CallId>(id)) {
+    case CallId::kBusyGroup:
+      return serve_encoded(here, kBusyGroupCall, request, std::move(done));
     case CallId::kCancel:
       return serve_encoded(here, kCancelCall, request, std::move(done));
     case CallId::kDiskCommand:

@@ -13,6 +13,7 @@
 #include "protocol/net/tcp.h"
 #include "server/base/kafka_config.h"
 #include "server/base/object_store_config.h"
+#include "server/core/base/queue_limits.h"
 #include "server/core/cluster/failure_timeout.h"
 #include "server/core/metadata/image.h"
 
@@ -88,7 +89,8 @@ struct Config {
   std::uint32_t busy_poll_us = 200;  // of a loop (WriteQueue::busy_poll), of the storage writer
   std::uint32_t sync_interval_us = 0;
   bool sort_batches = true;
-  bool dev = false;  // a temporary server for development and tests
+  QueueLimits queue_limits{};  // has no flag; the simulator lowers them
+  bool dev = false;            // a temporary server for development and tests
   bool fsync = true;
   bool direct_io = true;
   bool accept_data_loss = false;

@@ -1,6 +1,7 @@
 // Consuming: a consumer attaches and leaves; the flow of one partition to it.
 #include "server/api/consume.h"
 
+#include "protocol/base/job_limits.h"
 #include "protocol/base/key_limits.h"
 #include "server/broker/session/session.h"
 #include "server/broker/subscription/subscription_start.h"
@@ -27,9 +28,18 @@ void send_attached(const ConsumerAttached& now, Reply reply) {
 
 void send_opened(const StreamOpened& opened, Reply reply) {
   reply.body(protocol::Body::StreamOpenReply, [&](flatbuffers::FlatBufferBuilder& builder) {
-    return protocol::CreateStreamOpenReply(builder, opened.floor, opened.committed, true,
-                                           opened.pipelined, opened.ack_timeout_ms, true,
-                                           opened.max_unconfirmed_acks);
+    const auto write = [&](const std::vector<OffsetRange>& ranges) {
+      std::vector<protocol::OffsetRange> written;
+      written.reserve(ranges.size());
+      for (const OffsetRange& range : ranges) written.emplace_back(range.first, range.last);
+      return written.empty() ? 0 : builder.CreateVectorOfStructs(written);
+    };
+    const auto lost = write(opened.lost_claims);
+    const auto finished = write(opened.finished_claims);
+    const auto invalid = write(opened.invalid_claims);
+    return protocol::CreateStreamOpenReply(
+        builder, opened.floor, opened.committed, true, opened.pipelined, opened.ack_timeout_ms,
+        true, opened.max_unconfirmed_acks, opened.takes_claims, lost, finished, invalid);
   });
 }
 
@@ -39,6 +49,17 @@ std::vector<OffsetRange> ranges_of(
   ranges.reserve(vector.size());
   for (const auto* range : vector) ranges.push_back({range->first(), range->last()});
   return ranges;
+}
+
+// Stops after the claim that exceeds the limit.
+std::shared_ptr<Claims> claims_of(const protocol::StreamOpen& body) {
+  auto claims = std::make_shared<Claims>();
+  if (body.claims() == nullptr) return claims;
+  for (const protocol::Claim* claim : *body.claims()) {
+    claims->requested.push_back({claim->offset(), claim->append_time_us()});
+    if (claims->requested.size() > limits::kMaxClaims) break;
+  }
+  return claims;
 }
 
 // Stops after the output that exceeds a limit, because all of them can refer to the same bytes.
@@ -93,7 +114,10 @@ void handle(Admitted<Action::kStreamOpen> admitted, const protocol::StreamOpen& 
                            .inherit = body.inherit(),
                            .pipelined = body.pipelined(),
                            .adaptive = body.adaptive(),
-                           .max_unconfirmed_acks = body.max_unconfirmed_acks()}},
+                           .max_unconfirmed_acks = body.max_unconfirmed_acks(),
+                           .session = body.session(),
+                           .worker = body.worker()},
+               .claims = claims_of(body)},
               then<StreamOpened>(std::move(reply), send_opened));
 }
 

@@ -75,10 +75,16 @@ void PushedFrames::deliver(std::uint32_t stream, Outgoing messages) {
   push(frame_writer().write_with_payload(0, std::move(messages.batches), fill), stream);
 }
 
-void PushedFrames::taken_back(std::uint32_t stream, std::span<const protocol::OffsetRange> ranges) {
+void PushedFrames::withdrawn(std::uint32_t stream, Withdrawal why,
+                             std::span<const protocol::OffsetRange> ranges) {
   push(unasked(protocol::Body::Deliver, [&](flatbuffers::FlatBufferBuilder& builder) {
     const auto vector = builder.CreateVectorOfStructs(ranges.data(), ranges.size());
-    return protocol::CreateDeliver(builder, stream, 0, 0, 0, 0, vector);
+    protocol::DeliverBuilder body(builder);
+    body.add_stream(stream);
+    if (why == Withdrawal::kTakenBack) body.add_taken_back(vector);
+    if (why == Withdrawal::kLost) body.add_lost(vector);
+    if (why == Withdrawal::kFinished) body.add_finished(vector);
+    return body.Finish();
   }));
 }
 

@@ -31,7 +31,8 @@ class PushedFrames final : public SessionEvents,
   }
 
   void deliver(std::uint32_t stream, Outgoing messages) override;
-  void taken_back(std::uint32_t stream, std::span<const protocol::OffsetRange> ranges) override;
+  void withdrawn(std::uint32_t stream, Withdrawal why,
+                 std::span<const protocol::OffsetRange> ranges) override;
   void pause_changed(std::uint32_t stream, bool is_paused) override;
   void stream_ended(std::uint32_t stream, const Error& reason) override;
   void assigned(SubscriptionId subscription, std::uint64_t attach_epoch,

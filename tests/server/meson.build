@@ -73,6 +73,8 @@ core_suites = {
     'core/subscription/cancel_core_test.cc',
     'core/subscription/cursor_record_test.cc',
     'core/subscription/expiry_test.cc',
+    'core/subscription/job_model_test.cc',
+    'core/subscription/job_rules_test.cc',
     'core/subscription/offset_set_test.cc',
     'core/subscription/outbox_test.cc',
     'core/subscription/pipeline_random_test.cc',

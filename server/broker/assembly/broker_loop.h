@@ -70,6 +70,7 @@ class BrokerLoop final : public CoreLoop,
   LoopSessions& loop_sessions() { return loop_sessions_; }
   LoopReplication& replication() { return replication_; }
   Coordinators& coordinators() { return subscriptions_.coordinators; }
+  ShareActivity& share_activity() { return subscriptions_.share_activity; }
   RateLimits& rate_limits() { return subscriptions_.rate_limits; }
   GroupCoordinators& groups() { return *groups_; }
   LoopDisks& disks() { return disks_; }

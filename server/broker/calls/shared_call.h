@@ -23,7 +23,8 @@ enum class CallId : std::uint16_t {
   kSettingsBarrier = 6,
   kCancel = 8,
   kPlacement = 12,
-  kPendingOutputs = 9
+  kPendingOutputs = 9,
+  kBusyGroup = 13
 };
 
 // These write and read a frame whose first field is a vector of bytes. Only NodeCall has an id.

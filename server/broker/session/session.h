@@ -104,6 +104,10 @@ class Session {
   // Heartbeats of that node come here: the controller is told when this ends.
   void carries_heartbeats() { carries_heartbeats_ = true; }
 
+  // The connection does not count as idle before this time, in the loop's milliseconds.
+  void stay_busy(std::uint64_t until_ms) { busy_until_ms_ = until_ms; }
+  std::uint64_t busy_until_ms() const { return busy_until_ms_; }
+
   // A stream that it has open.
   struct Stream {
     CoreLoop* owner = nullptr;  // the partition's
@@ -179,6 +183,7 @@ class Session {
   std::unordered_map<TopicId, std::uint8_t> roles_;  // of its identity, where it was asked
   std::unordered_set<std::string> reported_;
   bool carries_heartbeats_ = false;
+  std::uint64_t busy_until_ms_ = 0;
   bool requires_encryption_ = false;
   bool is_strict_ = false;
   std::unordered_map<std::uint32_t, Stream> streams_;  // by the session's number

@@ -49,8 +49,10 @@ class SessionEvents {
 
   // ---- On the loop of the stream's partition; `stream` is the number that the session gave it.
   virtual void deliver(std::uint32_t stream, Outgoing messages) = 0;
-  // These are with the consumer and count as not delivered any more: they come again.
-  virtual void taken_back(std::uint32_t stream, std::span<const protocol::OffsetRange> ranges) = 0;
+  // Reports that the stream no longer holds these messages. docs/protocol.md describes the reasons.
+  enum class Withdrawal : std::uint8_t { kTakenBack, kLost, kFinished };
+  virtual void withdrawn(std::uint32_t stream, Withdrawal why,
+                         std::span<const protocol::OffsetRange> ranges) = 0;
   // Reports that a pause of the subscription has started or ended, for consumers that prefetch.
   virtual void pause_changed(std::uint32_t /*stream*/, bool /*is_paused*/) {}
   // The stream was ended by the server.

@@ -151,14 +151,16 @@ Result<SharedBytes> DeadLetters::make_letter(const SubscriptionCore::DeadLetter&
   if (auto read = reader->read(index, record); !read) return std::unexpected(read.error());
   const std::string offset = std::to_string(letter.offset);
   const std::string index_text = std::to_string(partition_.index());
+  const std::string partitions = std::to_string(partition_.topic().partitions().size());
   const std::string deliveries = std::to_string(letter.deliveries);
   const std::string_view reason = letter.reason.empty() ? kDeliveryLimitReason : letter.reason;
-  const std::array<batch::RecordHeader, 6> origin{{{"andyx-dead-topic", partition_.topic_name()},
+  const std::array<batch::RecordHeader, 7> origin{{{"andyx-dead-topic", partition_.topic_name()},
                                                    {"andyx-dead-partition", index_text},
                                                    {"andyx-dead-offset", offset},
                                                    {"andyx-dead-subscription", name_},
                                                    {"andyx-dead-deliveries", deliveries},
-                                                   {"andyx-dead-reason", reason}}};
+                                                   {"andyx-dead-reason", reason},
+                                                   {"andyx-dead-partition-count", partitions}}};
   std::vector<batch::RecordHeader> headers = record.headers;
   // The letter must not expire, and neither must the message after a redrive, which drops this.
   for (batch::RecordHeader& header : headers) {

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "protocol/base/ids.h"
+#include "server/core/base/range_map.h"
 
 namespace andyx::server {
 
@@ -13,6 +15,8 @@ struct StreamOpened {
   bool pipelined = false;
   std::uint32_t ack_timeout_ms = 0;        // in effect; 0: none
   std::uint32_t max_unconfirmed_acks = 0;  // in effect; 0: the stream is not pipelined
+  bool takes_claims = false;
+  std::vector<OffsetRange> lost_claims{}, finished_claims{}, invalid_claims{};
 };
 
 }  // namespace andyx::server

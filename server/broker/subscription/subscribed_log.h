@@ -10,6 +10,7 @@
 #include "server/broker/subscription/due_index.h"
 #include "server/broker/subscription/partition_subscriptions.h"
 #include "server/broker/subscription/rate_limits.h"
+#include "server/core/base/recent_ids.h"
 
 namespace andyx::server {
 
@@ -26,6 +27,11 @@ class SubscribedLogs {
   ~SubscribedLogs() = default;
 };
 
+// The state of server/api/busy_groups.h on one loop.
+struct ShareActivity {
+  RecentIds busy, reported;
+};
+
 // What the subscriptions of one loop share.
 struct LoopSubscriptions {
   LoopLogs& logs;
@@ -34,6 +40,7 @@ struct LoopSubscriptions {
   RateLimits rate_limits{logs.replication.loop, replicas};
   // Opens the large batches of share groups. It is separate, so that no throttled filter delays it.
   FilterQueue batch_opener{logs.replication.loop};
+  ShareActivity share_activity{};
 };
 
 class SubscribedLog : public PartitionLog {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <iterator>
 #include <map>
 #include <span>
 
@@ -26,13 +27,18 @@ namespace {
 
 constexpr std::uint64_t kSayExpiredEveryMs = 3'600'000;
 
-SubscriptionCore new_core_of(const SubscriptionRecord& record) {
+KeyOrder::Mode key_mode_of(const SubscriptionRecord& record) {
+  if (is_share_group(record.name)) return KeyOrder::Mode::kExclusive;
+  return record.delivery.queue ? KeyOrder::Mode::kQueue : KeyOrder::Mode::kSticky;
+}
+
+SubscriptionCore new_core_of(const SubscriptionRecord& record, const SubscribedLog& partition) {
   return {record.id,
           record.type,
           record.mode,
           record.key_ordered,
-          limits::kMaxKeyLookAhead,
-          is_share_group(record.name) ? KeyOrder::Mode::kExclusive : KeyOrder::Mode::kSticky};
+          partition.loop().node().config.queue_limits,
+          key_mode_of(record)};
 }
 
 }  // namespace
@@ -41,7 +47,7 @@ Subscription::Subscription(SubscribedLog& partition,
                            std::shared_ptr<const SubscriptionRecord> record)
     : partition_(partition),
       record_(std::move(record)),
-      core_(new_core_of(*record_)),
+      core_(new_core_of(*record_, partition_)),
       dead_letters_(partition_, *record_, core_,
                     [this] {
                       note_changes();
@@ -68,13 +74,14 @@ void Subscription::update(std::shared_ptr<const SubscriptionRecord> record) {
   leave_rate_line();
   // The consumers would drop their prefetched messages at the previous age.
   if (!pulled_ && old_age_ms > 0 && (age_ms == 0 || age_ms > old_age_ms)) {
-    for (const auto& [id, stream] : streams_) core_.close(id, {}, now());
-    end_all_streams({ErrorCode::kStaleAttach,
-                     "the maximum age of subscription " + record_->name + " was raised"});
+    while (!streams_.empty())
+      restart_stream(streams_.begin()->first,
+                     "the maximum age of subscription " + record_->name + " was raised");
+    note_changes();
     check_drains();
   }
   if (!started_) {
-    core_ = new_core_of(*record_);
+    core_ = new_core_of(*record_, partition_);
   } else if (!same_type) {
     rebuild_core(record_->key_ordered);
   }
@@ -87,7 +94,7 @@ void Subscription::rebuild_core(bool key_ordered) {
   end_all_streams({ErrorCode::kStaleAttach,
                    "the type or mode of subscription " + record_->name + " was changed"});
   check_drains();
-  core().change_type(record_->type, record_->mode, key_ordered, now());
+  core().change_type(record_->type, record_->mode, key_ordered, now(), key_mode_of(*record_));
   read_ahead_ = {};
   partition_.subscriptions().count_delayed();
   note_changes();
@@ -174,23 +181,31 @@ void Subscription::when_ready(std::move_only_function<void(Status)> ready) {
 // ---- Streams ----
 
 void Subscription::open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
-                               SubscriptionCore::StreamOptions options, Done<StreamOpened> done) {
+                               SubscriptionCore::StreamOptions options, const Claims& claims,
+                               Done<StreamOpened> done) {
   StreamId id = next_stream_id_++;
-  auto attached = core().attach(id, options, now());
+  auto attached = core().attach(id, options, now(), claims.jobs);
   if (!attached) return done(std::unexpected(attached.error()));
   const Error taken_over{ErrorCode::kStaleAttach,
                          "another consumer has taken over subscription " + record_->name};
   for (StreamId ended : attached->ended) end_stream(ended, taken_over);
   const bool hurries =
       attached->ack_timeout_us > 0 || record_->type == protocol::SubscriptionType::failover;
-  streams_.emplace(id, Stream{.key = key, .to = std::move(to), .hurries = hurries});
+  streams_.emplace(id, Stream{.key = key,
+                              .to = std::move(to),
+                              .hurries = hurries,
+                              .has_session = attached->takes_claims,
+                              .is_worker = options.worker});
   stream_ids_[key] = id;
   ack_timeout_ms_ = attached->ack_timeout_us / 1'000;
   streams_changed();
   note_changes();
+  std::ranges::copy(claims.unreadable, std::back_inserter(attached->lost_claims));
   done(StreamOpened{attached->floor, attached->committed, attached->pipelined,
                     static_cast<std::uint32_t>(attached->ack_timeout_us / 1'000),
-                    attached->max_unconfirmed_acks});
+                    attached->max_unconfirmed_acks, attached->takes_claims,
+                    std::move(attached->lost_claims), std::move(attached->finished_claims),
+                    claims.invalid});
   // The application may still be reading a batch of an earlier stream.
   if (const auto opened = streams_.find(id); flow_.was_paused && opened != streams_.end())
     opened->second.to->pause_changed(key.stream, true);
@@ -210,6 +225,8 @@ void Subscription::close_stream(StreamKey key,
     core_.close(found->second, *in_hand, now());
   else if (pulled_)
     core_.abandon(found->second, now());
+  else if (streams_.at(found->second).is_worker || partition_.loop().node().stopping)
+    core_.suspend(found->second, now());
   else
     core_.detach(found->second, now());
   pulling_.remove(found->second);
@@ -237,10 +254,25 @@ void Subscription::end_stream(StreamId id, const Error& reason) {
   ended.acquisition->end(ended.part, std::unexpected(reason));
 }
 
+// A client keeps its acknowledgements and claims after kNotMain, but not after kStaleAttach.
+Error Subscription::restart_reason(const Stream& stream, std::string message) {
+  return {stream.has_session ? ErrorCode::kNotMain : ErrorCode::kStaleAttach, std::move(message)};
+}
+
+// Makes the consumer open the stream again. It does not count as a failure of any message.
+void Subscription::restart_stream(StreamId id, std::string message) {
+  const Stream& stream = streams_.at(id);
+  if (stream.has_session)
+    core_.suspend(id, now());
+  else
+    core_.close(id, {}, now());
+  end_stream(id, restart_reason(stream, std::move(message)));
+}
+
 void Subscription::end_all_streams(const Error& reason) {
   while (!streams_.empty()) {
     StreamId id = streams_.begin()->first;
-    core_.detach(id, now());
+    core_.suspend(id, now());
     end_stream(id, reason);
   }
 }
@@ -321,6 +353,7 @@ void Subscription::apply_answer(StreamId id, protocol::AnswerKind kind,
     done = postponing_failure(std::move(done));
   }
   partition_.cursor_log().changed(core_.id(), std::move(done));
+  await_commit(core_.take_commit_ticket());
   check_drains();
   pump_later();
 }
@@ -356,6 +389,18 @@ void Subscription::reset(Offset to, StatusDone done) {
 
 void Subscription::note_changes() {
   if (core_.has_change()) partition_.cursor_log().changed(core_.id(), nullptr);
+  await_commit(core_.take_commit_ticket());
+}
+
+void Subscription::await_commit(std::uint64_t ticket) {
+  if (ticket == 0) return;
+  partition_.cursor_log().changed(
+      core_.id(), [this, ticket, alive = std::weak_ptr(alive_)](const Status& durable) {
+        if (alive.expired()) return;
+        core_.report_commit(ticket, durable.has_value());
+        if (!durable) later([this, ticket] { await_commit(ticket); });
+        pump_later();
+      });
 }
 
 void Subscription::committed(Offset stable) {
@@ -602,9 +647,10 @@ void Subscription::pump() {
 
 // Returns false if it has used up the budget of this turn.
 bool Subscription::push() {
+  const Now present = now();
   std::size_t sent = 0;
   SharedBytes batch;
-  while (auto want = core_.next_want()) {
+  while (auto want = core_.next_want(present)) {
     if (sent >= kPumpBytes) {
       core_.fetch_failed(*want);
       return false;
@@ -629,6 +675,10 @@ bool Subscription::find_batch(const SubscriptionCore::Want& want, SharedBytes& b
     if (!batch.empty()) return true;
   }
   ReadAhead& ahead = read_ahead_[want.redelivery];
+  // The next jobs of different keys are not in ascending order.
+  if (want.redelivery && !ahead.batches.empty() && want.from < ahead.from)
+    ahead.next = ahead.batches.begin();
+  ahead.from = want.from;
   for (; ahead.next != batch::Runs::end(); ++ahead.next) {
     const SharedBytes& found = *ahead.next;
     if (want.from >= batch::end_offset_of(found)) continue;
@@ -762,15 +812,22 @@ void Subscription::flush(StreamId id, Stream& stream) {
 
 // Before anything else that their consumers may be told of these messages.
 void Subscription::tell_taken_back() {
+  notify(SessionEvents::Withdrawal::kLost, core_.lost_locks());
+  notify(SessionEvents::Withdrawal::kFinished, core_.finished_elsewhere());
+  notify(SessionEvents::Withdrawal::kTakenBack, core_.taken_back());
+}
+
+void Subscription::notify(SessionEvents::Withdrawal why,
+                          std::span<const SubscriptionCore::TakenBack> withdrawn) {
   std::map<StreamId, std::vector<protocol::OffsetRange>> all;
-  for (const SubscriptionCore::TakenBack& one : core_.taken_back())
+  for (const SubscriptionCore::TakenBack& one : withdrawn)
     all[one.stream].emplace_back(one.range.first, one.range.last);
   for (const auto& [id, ranges] : all) {
     const auto found = streams_.find(id);
-    if (found == streams_.end()) continue;
+    if (found == streams_.end() || !found->second.to) continue;
     for (std::span rest(ranges); !rest.empty();) {
       const auto some = rest.first(std::min<std::size_t>(rest.size(), limits::kMaxRangesPerAnswer));
-      found->second.to->taken_back(found->second.key.stream, some);
+      found->second.to->withdrawn(found->second.key.stream, why, some);
       rest = rest.subspan(some.size());
     }
   }
@@ -797,8 +854,17 @@ void Subscription::await_block_turn(const SubscriptionCore::Want& want) {
 void Subscription::fetch(const SubscriptionCore::Want& want) {
   if (!want.redelivery && !block_turn_.may_read(partition_, want.from))
     return await_block_turn(want);
+  // Due jobs and retries are usually scattered, so their reads grow only while they are sequential.
+  const bool is_sequential = want.from >= redelivery_read_.end &&
+                             want.from - redelivery_read_.end < redelivery_read_.reach;
+  const bool is_tiered =
+      !partition_.location().remote().empty() && want.from < partition_.location().local_start();
+  const std::size_t max_bytes = !want.redelivery || is_tiered ? kReadAheadBytes
+                                : is_sequential
+                                    ? std::min(2 * redelivery_read_.bytes, kReadAheadBytes)
+                                    : 1;
   partition_.reader().fetch(
-      want.from, kReadAheadBytes,
+      want.from, max_bytes,
       [this, alive = std::weak_ptr(alive_), want, view = view_](Result<batch::Runs> read) {
         if (alive.expired()) return;
         if (view == view_) return fetched(want, std::move(read));
@@ -808,6 +874,16 @@ void Subscription::fetch(const SubscriptionCore::Want& want) {
       view_);
 }
 
+void Subscription::note_redelivery_read(Offset from, const batch::Runs& batches) {
+  constexpr Offset kMinReach = 4;
+  redelivery_read_ = {.end = from};
+  for (const SharedBytes& batch : batches) {
+    redelivery_read_.end = std::max(from, batch::end_offset_of(batch));
+    redelivery_read_.bytes += batch.size();
+  }
+  redelivery_read_.reach = std::max(kMinReach, (redelivery_read_.end - from) / kMinReach);
+}
+
 void Subscription::fetched(const SubscriptionCore::Want& want, Result<batch::Runs> read) {
   if (!want.redelivery && block_turn_.is_held()) block_turn_.has_read(partition_, want.from, read);
   if (read && !read->empty()) {
@@ -815,6 +891,7 @@ void Subscription::fetched(const SubscriptionCore::Want& want, Result<batch::Run
     ahead.memory = partition_.loop().node().memory.charge(MemoryKind::kReads, read->stored_bytes());
     ahead.batches = std::move(*read);
     ahead.next = ahead.batches.begin();
+    if (want.redelivery) note_redelivery_read(want.from, ahead.batches);
     core_.fetch_failed(want);  // wanted again at once, and found in the read-ahead
     pump();
     return;
@@ -921,16 +998,16 @@ void Subscription::end_retired() {
 
 // The consumer is told only after its answers are confirmed, or it would report them as too late.
 void Subscription::end_outdated() {
-  for (const StreamId id : core_.end_outdated()) {
+  for (const StreamId id : core_.end_outdated(now())) {
     const auto found = streams_.find(id);
     if (found == streams_.end()) continue;
     const StreamKey key = found->second.key;
+    const Error reason = restart_reason(
+        found->second, "a delivery setting of subscription " + record_->name + " was changed");
     auto to = std::move(found->second.to);
     streams_.erase(found);
     stream_ids_.erase(key);
     streams_changed();
-    const Error reason{ErrorCode::kStaleAttach,
-                       "a delivery setting of subscription " + record_->name + " was changed"};
     partition_.cursor_log().changed(core_.id(), [to = std::move(to), key, reason](const Status&) {
       to->stream_ended(key.stream, reason);
     });

@@ -24,6 +24,7 @@
 #include "server/broker/loop/watched_work.h"
 #include "server/broker/session/session_events.h"
 #include "server/broker/subscription/acquisition.h"
+#include "server/broker/subscription/claims.h"
 #include "server/broker/subscription/dead_letters.h"
 #include "server/broker/subscription/stream_opened.h"
 #include "server/core/metadata/image.h"
@@ -62,8 +63,10 @@ class Subscription {
 
   // `to` hears what comes of it, by the number in `key`.
   void open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
-                   SubscriptionCore::StreamOptions options, Done<StreamOpened> done);
-  // `in_hand`: what the application got, where that is known.
+                   SubscriptionCore::StreamOptions options, const Claims& claims,
+                   Done<StreamOpened> done);
+  // `in_hand`: what the application got, where that is known. Otherwise, a worker keeps its jobs
+  // for a while.
   void close_stream(StreamKey key, const std::optional<std::vector<OffsetRange>>& in_hand = {});
   // `paused` reports that the consumer has reached its limit of unconfirmed acknowledgements.
   void credit(StreamKey key, std::uint64_t bytes, std::uint64_t messages, bool paused = false);
@@ -81,7 +84,8 @@ class Subscription {
   // some become available. Streams are served in the order of their waiting. It must be ready().
   void acquire(StreamKey key, std::shared_ptr<Acquisition> acquisition, std::size_t part);
   // Applies all of the acknowledgements, and calls `done` when they are durable. Applies none and
-  // returns kNotYours unless the stream holds all of their messages.
+  // returns kNotYours unless the stream holds all of their messages, or was the last to hold those
+  // whose locks have expired. Such a lock cannot be renewed.
   void answer_acquired(StreamKey key, std::span<const RangeAnswer> answers,
                        const AcquisitionTerms& terms, StatusDone done);
 
@@ -124,6 +128,7 @@ class Subscription {
     StreamKey key;
     std::shared_ptr<SessionEvents> to;  // null if the subscription is pulled
     bool hurries = false;               // has only so long for a frame: an ack timeout, or a drain
+    bool has_session = false, is_worker = false;
     Outgoing out;
     bool paused = false;
     bool unconfirmed = false;                    // paused while the subscription awaits replicas
@@ -143,6 +148,8 @@ class Subscription {
   void apply_policy();
   void rebuild_core(bool key_ordered);
   void end_stream(StreamId id, const Error& reason);
+  static Error restart_reason(const Stream& stream, std::string message);
+  void restart_stream(StreamId id, std::string message);
   StreamId find_stream(StreamKey key) const;  // 0: none
   std::unexpected<Error> stream_not_open() const;
   void apply_answer(StreamId id, protocol::AnswerKind kind, std::span<const OffsetRange> ranges,
@@ -150,6 +157,7 @@ class Subscription {
   void make_start_durable();
   void become_ready(Status status);
   void note_changes();
+  void await_commit(std::uint64_t ticket);
   void report_expired(std::string_view event, std::string_view remedy, std::uint64_t& logged_ms);
   void search_lag(LagSearch search, int reads, std::function<void(LagStart)> found);
 
@@ -181,6 +189,9 @@ class Subscription {
   void flush(StreamId id, Stream& stream);
   void flush_all();
   void tell_taken_back();
+  void notify(SessionEvents::Withdrawal why,
+              std::span<const SubscriptionCore::TakenBack> withdrawn);
+  void note_redelivery_read(Offset from, const batch::Runs& batches);
   void await_block_turn(const SubscriptionCore::Want& want);
   void fetch(const SubscriptionCore::Want& want);
   void fetched(const SubscriptionCore::Want& want, Result<batch::Runs> read);
@@ -235,7 +246,9 @@ class Subscription {
 
   // Noticing consumers that are stuck, in subscription_progress.cc.
   void watch_progress();
-  void check_progress(Offset oldest_before);
+  void check_progress(Offset oldest_before, std::uint32_t failures_before);
+  void check_queue_limits();
+  void report_repeated_timeout();
   void expect_wait(std::uint64_t wait_ms);
 
   // Outputs, in subscription_outputs.cc.
@@ -292,13 +305,22 @@ class Subscription {
   struct ReadAhead {
     batch::Runs batches;
     batch::BatchIterator next;
+    Offset from = 0;  // what was wanted last
     MemoryCharge memory;
   };
   std::array<ReadAhead, 2> read_ahead_;
+  struct LastRead {
+    Offset end = 0;
+    Offset reach = 0;  // A want within this distance of the end continues the read.
+    std::size_t bytes = 0;
+  };
+  LastRead redelivery_read_;
   std::shared_ptr<OpenBatches> open_batches_;  // null if there are none
   std::size_t pull_work_bytes_ = 0;            // what the present pull() has used of its budget
   std::uint32_t known_rewrites_ = 0;           // of the log, at the last pull()
-  WatchedWork watched_;
+  WatchedWork watched_, watched_limit_, watched_locks_;
+  std::uint64_t locks_expiring_until_ms_ = 0;  // 0 unless that problem is raised
+  Offset expiring_job_ = 0;
   bool is_watching_progress_ = false;
   std::uint64_t ack_timeout_ms_ = 0;  // of the latest stream
   std::uint64_t expected_until_ms_ = 0;

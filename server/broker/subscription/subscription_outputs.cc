@@ -110,16 +110,15 @@ void Subscription::reject_outputs(QueuedAnswer& queued) {
   const Error& error = queued.verdict->error();
   if (!error.retriable()) {
     // The server fails the message itself, or the answers in transit would overtake a nack.
-    return apply_answer(queued.stream, protocol::AnswerKind::unacknowledge, queued.ranges, 0,
-                        [error, done = std::move(queued.done)](const Status&) mutable {
-                          done(std::unexpected(error));
-                        },
-                        {});
+    return apply_answer(
+        queued.stream, protocol::AnswerKind::unacknowledge, queued.ranges, 0,
+        [error, done = std::move(queued.done)](const Status&) mutable {
+          done(std::unexpected(error));
+        },
+        error.message);
   }
   // The consumer repeats its unconfirmed answers on a new stream, which keeps their order.
-  core_.close(queued.stream, {}, now());
-  end_stream(queued.stream,
-             {ErrorCode::kStaleAttach, "cannot accept outputs at present: " + error.message});
+  restart_stream(queued.stream, "cannot accept outputs at present: " + error.message);
   queued.done(stream_not_open());
   note_changes();
   pump_later();

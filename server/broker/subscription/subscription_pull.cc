@@ -52,8 +52,12 @@ void Subscription::answer_acquired(StreamKey key, std::span<const RangeAnswer> a
     return found != failed.end() && found->range.first <= one.range.first &&
            found->kind == one.kind && one.kind != protocol::AnswerKind::extend;
   };
+  // To its last holder, a late response looks like a longer lock. A late release has no effect.
+  const auto counts = [&](const RangeAnswer& one) {
+    return core_.holds(id, one.range, one.kind != protocol::AnswerKind::extend);
+  };
   for (const RangeAnswer& one : answers) {
-    if (id != 0 && (core_.holds(id, one.range) || is_retry(one))) continue;
+    if (id != 0 && (counts(one) || is_retry(one))) continue;
     return done(fail(ErrorCode::kNotYours,
                      fmt::format("this consumer does not hold all of the offsets {} to {}; their "
                                  "lock may have expired, in which case they are redelivered",
@@ -64,8 +68,7 @@ void Subscription::answer_acquired(StreamKey key, std::span<const RangeAnswer> a
   const Now present = now();
   Status applied;
   for (const RangeAnswer& one : answers) {
-    if (applied && core_.holds(id, one.range))
-      applied = core_.answer(id, one.kind, {&one.range, 1}, 0, present);
+    if (applied && counts(one)) applied = core_.answer(id, one.kind, {&one.range, 1}, 0, present);
   }
   pump_later();
   const auto renews = [](const RangeAnswer& one) {
@@ -122,11 +125,13 @@ bool Subscription::pull(StreamId id, Acquisition::Turn& turn) {
   }
   const bool reads_ahead = !partition_.loop().node().governor->limits_read_ahead();
   std::vector<SubscriptionCore::Want> postponed;  // kept pending, so the other lane continues
+  const Now present = now();
+  ack_timeout_ms_ = terms.ack_timeout_us / 1'000;
   pull_work_bytes_ = 0;
   while (pull_work_bytes_ < kMaxPullWorkBytes && (reads_ahead || !turn.is_full())) {
     pull_work_bytes_ += kPullWorkBytesPerTake;
     core_.set_credit(id, 1);
-    const auto want = core_.next_want();
+    const auto want = core_.next_want(present);
     if (!want) break;
     if (terms.read_committed && want->from >= partition_.core().stable_offset()) {
       postponed.push_back(*want);
@@ -163,9 +168,11 @@ bool Subscription::take_pulled(StreamId id, const SubscriptionCore::Want& want,
   }
   if (turn.is_full() || core_.in_flight() >= terms.max_in_flight) return false;
   // A message is delivered alone on its last attempt. Otherwise, a message that crashes its
-  // consumers would turn all the messages that were delivered with it into dead letters.
+  // consumers would turn all the messages that were delivered with it into dead letters. So is one
+  // whose lock has expired, because its batch may have been too large for the lock.
   const SubscriptionCore::Run run = core_.run_at(want);
-  const bool alone = run.failures > 0 && run.failures + 1 >= terms.max_deliveries;
+  const bool alone =
+      run.has_timed_out || (run.failures > 0 && run.failures + 1 >= terms.max_deliveries);
   if (alone && !turn.is_empty()) return false;
   if (has_rate_limit() && !limit_to_rate(want, offered)) return false;
   offered.limit =
@@ -208,7 +215,8 @@ bool Subscription::take_pulled(StreamId id, const SubscriptionCore::Want& want,
 // Compaction can remove messages that are in flight. A share consumer must keep its locks on them,
 // or all of its acknowledgements on this partition would be rejected.
 OffsetRange Subscription::unlocked_range(const SubscriptionCore::Want& want, Offset last) const {
-  const bool is_set_aside = core_.has_exclusive_keys() && want.from < core_.next_fresh();
+  const bool is_set_aside =
+      core_.has_exclusive_keys() && (want.redelivery || want.from < core_.next_fresh());
   return {want.from, is_set_aside ? want.from : std::min(last, core_.run_at(want).last)};
 }
 

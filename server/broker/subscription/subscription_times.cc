@@ -96,7 +96,7 @@ bool Subscription::await_due_cursor(const SubscriptionCore::Want& want, const Sh
         if (alive.expired()) return;
         // The passed messages of the same keys must become due first.
         const bool would_overtake =
-            core_.has_exclusive_keys() && scanning_due_ && durable_due_cursor_ < cursor;
+            core_.has_queue_keys() && scanning_due_ && durable_due_cursor_ < cursor;
         if (!durable || would_overtake) return later([this, want] { core_.fetch_failed(want); });
         durable_due_cursor_ = std::max(durable_due_cursor_, cursor);
         core_.fetch_failed(want);

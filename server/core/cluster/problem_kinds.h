@@ -157,6 +157,20 @@ inline constexpr ProblemKind kConsumerStalled{
     .remedy =
         "Check the log of the consumers. If the message keeps failing, fix the cause, or set a delivery limit with andyx-cli subscription alter --max-deliveries.",
     .limits = {60'000, 60'000}};
+inline constexpr ProblemKind kQueueLimitReached{
+    .code = "queue_limit_reached",
+    .meaning =
+        "A partition of a queue or share group has so many unfinished jobs that it cannot start further ones.",
+    .remedy =
+        "Find the jobs that keep failing or are not acknowledged, and fix their cause or lower the delivery limit. If the jobs are healthy, add workers or partitions.",
+    .limits = {60'000, 60'000}};
+inline constexpr ProblemKind kLocksExpiring{
+    .code = "locks_expiring",
+    .meaning =
+        "The lock of a job has expired twice within the last five minutes, so the job runs repeatedly and can become a dead letter.",
+    .remedy =
+        "Run the jobs with the call work, and raise its time limit if necessary. Otherwise, raise the ack timeout of the queue, or share.record.lock.duration.ms of the share group.",
+    .limits = {1'000, 1'000}};
 inline constexpr ProblemKind kOutputsStalled{
     .code = "outputs_stalled",
     .meaning =
@@ -343,6 +357,8 @@ inline constexpr std::array kAll{&kNoController,
                                  &kOpenTransaction,
                                  &kMessagesLost,
                                  &kConsumerStalled,
+                                 &kQueueLimitReached,
+                                 &kLocksExpiring,
                                  &kOutputsStalled,
                                  &kDeadLettersStalled,
                                  &kTransactionStalled,

@@ -13,7 +13,7 @@ namespace andyx::server {
 namespace {
 
 constexpr std::uint8_t kVersion = 2;
-constexpr std::size_t kChangeOverheadBytes = 272;  // table, vtable, vectors' lengths, padding
+constexpr std::size_t kChangeOverheadBytes = 304;  // table, vtable, vectors' lengths, padding
 constexpr std::size_t kMaxReasonsBytes = 128 * limits::kKiB;  // of one change
 constexpr std::size_t kStringOverheadBytes = 12;
 constexpr std::size_t kOutputOverheadBytes = 80;
@@ -152,6 +152,8 @@ Result<CursorChange> read_change(const wire::CursorChange& from) {
   if (from.outputs() != nullptr) {
     for (const auto* batch : *from.outputs()) change.outputs.push_back(read_output(*batch));
   }
+  if (from.joined() != nullptr) change.joined.assign(from.joined()->begin(), from.joined()->end());
+  if (from.left() != nullptr) change.left.assign(from.left()->begin(), from.left()->end());
   read_ranges(from.answered(), change.answered);
   read_ranges(from.matured(), change.matured);
   read_ranges(from.removed(), change.removed);
@@ -195,7 +197,8 @@ std::size_t change_bytes(const CursorChange& change) {
           change.removed.size()) *
              sizeof(wire::AnsweredRange) +
          change.redeliveries.size() * sizeof(wire::RedeliveryRange) +
-         change.cancelled_blocks.size() * sizeof(wire::CancelledBlock) + outputs_bytes;
+         change.cancelled_blocks.size() * sizeof(wire::CancelledBlock) + outputs_bytes +
+         ((change.joined.size() + change.left.size()) * sizeof(std::uint64_t));
 }
 
 std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> changes,
@@ -230,6 +233,8 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
             *to = {change.cancelled_blocks[i].index, change.cancelled_blocks[i].bits};
           });
     const auto outputs = write_outputs(builder, change.outputs);
+    const auto joined = change.joined.empty() ? 0 : builder.CreateVector(change.joined);
+    const auto left = change.left.empty() ? 0 : builder.CreateVector(change.left);
     const wire::DueKey due_cursor(change.due_cursor.at_us, change.due_cursor.offset);
     tables.push_back(wire::CreateCursorChange(
         builder, change.subscription, static_cast<wire::CursorChangeKind>(change.kind),
@@ -237,7 +242,7 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
         change.delayed, matured, change.dead_lettered, dead_round, change.lost, change.expired,
         reason_texts, change.first_delayed, change.filtered, change.ttl_expired, change.cancelled,
         blocks, change.cancelled_end + 1, change.epoch, outputs, change.next_output_sequence,
-        change.replay_end, removed_ranges, change.has_ttl));
+        change.replay_end, removed_ranges, change.has_ttl, joined, left));
   }
   const auto note_bytes = note.version == 0 ? 0 : builder.CreateString(note.bytes);
   auto skipped_ranges = skipped ? write_ranges(builder, skipped->below(kNoOffset)) : 0;

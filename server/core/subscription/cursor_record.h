@@ -81,6 +81,9 @@ struct CursorChange {
   // kOutputs and kOutputsState have only these.
   std::vector<OutputBatch> outputs{};
   std::uint64_t next_output_sequence = 0;
+  // The sessions that have joined or left the Roster of a subscription. A kState lists all as
+  // joined.
+  std::vector<std::uint64_t> joined{}, left{};
 
   bool operator==(const CursorChange&) const = default;
 };

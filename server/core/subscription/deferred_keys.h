@@ -1,5 +1,5 @@
-// The backlog of keys that wait for a retry, kept as offset ranges: a part of KeyOrder. Pure; one
-// thread.
+// The backlog of keys that wait for a retry or are busy, kept as offset ranges: a part of KeyOrder.
+// Pure; one thread.
 //
 // The ranges do not record which message has which key, so a backlog of any length costs one entry
 // per key and one per run of adjacent messages. When a key stops waiting, it is released: one sweep
@@ -52,6 +52,10 @@ class DeferredKeys {
   RangeMap<Nothing> ranges_;
   FlatMap<std::uint32_t, Key> keys_;
   std::set<std::pair<Offset, std::uint32_t>> released_;  // ordered by Key::last
+  // Each released key is in one of these. The sweep skips the offsets that concern none of them, so
+  // a key that is released early does not make the others start again.
+  std::set<std::uint32_t> reading_;                   // the sweep has passed their Key::first
+  std::set<std::pair<Offset, std::uint32_t>> ahead_;  // ordered by Key::first
   Offset sweep_ = 0;  // no released key has a deferred message below it
 };
 

@@ -52,7 +52,7 @@ bool KeyOrder::moves(std::uint32_t hash, const Key& key, std::span<const StreamI
 
 bool KeyOrder::blocked(std::uint32_t key) const {
   const Key* found = keys_.find(key);
-  return found != nullptr && found->pending > 0;
+  return found != nullptr && found->pending + found->due > 0;
 }
 
 // Thaler, Ravishankar: Using name-based mappings to increase hit rates (1998).
@@ -69,8 +69,9 @@ std::optional<StreamId> KeyOrder::rendezvous(std::uint32_t key) const {
 }
 
 std::optional<StreamId> KeyOrder::target(std::uint32_t hash, const Key& key) const {
-  if (mode_ == Mode::kExclusive) return key.held == 0 ? std::optional(kAnybody) : std::nullopt;
-  if (key.held == 0) return rendezvous(hash);
+  if (key.pins > 0) return std::nullopt;
+  if (key.held == 0) return mode_ == Mode::kSticky ? rendezvous(hash) : std::optional(kAnybody);
+  if (key.is_exclusive) return std::nullopt;
   if (careful_.size() > 0) {
     const std::uint32_t* most = careful_.find(hash);
     if (most != nullptr && key.held >= *most) return std::nullopt;
@@ -85,8 +86,11 @@ std::optional<StreamId> KeyOrder::target(std::uint32_t key) const {
 
 // Returns nothing if the key has no pending message, or if a deferred one has to go first.
 std::optional<Offset> KeyOrder::first_pending(std::uint32_t hash, const Key& key) const {
-  if (key.pending == 0 || deferred_.precedes(hash, key.oldest->second)) return std::nullopt;
-  return key.oldest->second;
+  if (key.started != kNoOffset) return key.started;
+  Offset first = key.pending > 0 ? key.oldest->second : kNoOffset;
+  if (key.due > 0) first = std::min(first, std::get<2>(*due_.lower_bound({hash, 0, 0})));
+  if (first == kNoOffset || deferred_.precedes(hash, first)) return std::nullopt;
+  return first;
 }
 
 bool KeyOrder::is_head(Offset offset, std::uint32_t key) const {
@@ -94,7 +98,7 @@ bool KeyOrder::is_head(Offset offset, std::uint32_t key) const {
   return found != nullptr && first_pending(key, *found) == offset;
 }
 
-void KeyOrder::hold(Offset offset, std::uint32_t key, StreamId stream) {
+void KeyOrder::hold(Offset offset, std::uint32_t key, Holder holder) {
   parked_.cut(offset, offset);
   taken_back_.cut(offset, offset);
   if (key == 0) {
@@ -103,40 +107,76 @@ void KeyOrder::hold(Offset offset, std::uint32_t key, StreamId stream) {
   }
   Message& message = messages_.at(offset);
   Key& state = keys_.at(key);
-  assert(state.held == 0 || state.holder == stream);
+  assert(state.held == 0 || state.holder == holder.stream);
   const bool was_pending = message.pending;
   if (was_pending) unpend(offset, message, state);
-  message = {.key = key, .before = state.last_held, .delivery = ++deliveries_};
+  message = {
+      .key = key, .before = state.last_held, .delivery = ++deliveries_, .due_us = message.due_us};
   if (state.last_held != kNoOffset) messages_.find(state.last_held)->behind = offset;
   state.last_held = offset;
-  state.holder = stream;
+  state.holder = holder.stream;
+  state.is_exclusive = mode_ == Mode::kExclusive || holder.is_worker;
   ++state.held;
-  if (was_pending) refresh(key);
+  if (was_pending || state.pending + state.due > 0) refresh(key);
 }
 
-void KeyOrder::park(Offset offset, std::uint32_t key) {
+void KeyOrder::park(Offset offset, std::uint32_t key, bool has_started) {
   parked_.insert(offset, offset);
-  set_pending(offset, key, true);
+  set_pending(offset, key, {.has_started = has_started});
 }
 
-void KeyOrder::learn(Offset offset, std::uint32_t key, bool ready) {
+void KeyOrder::learn(Offset offset, std::uint32_t key, Waiting waiting) {
   heads_.erase({kAnybody, offset});
-  set_pending(offset, key, ready);
+  set_pending(offset, key, waiting);
+}
+
+StreamId KeyOrder::holder(std::uint32_t key) const {
+  const Key* const found = keys_.find(key);
+  return found != nullptr && found->held > 0 ? found->holder : 0;
+}
+
+Offset KeyOrder::held_before(Offset offset) const {
+  const Message* const message = messages_.find(offset);
+  return message == nullptr ? kNoOffset : message->before;
+}
+
+void KeyOrder::pin(std::uint32_t key) {
+  assert(mode_ != Mode::kSticky && key != 0);
+  ++keys_.at(key).pins;
+  refresh(key);
+}
+
+void KeyOrder::unpin(std::uint32_t key) {
+  Key& state = keys_.at(key);
+  assert(state.pins > 0);
+  --state.pins;
+  refresh(key);
 }
 
 void KeyOrder::add_unread(Offset first, Offset last) {
-  if (mode_ == Mode::kExclusive) unread_.insert(first, last);
+  if (mode_ != Mode::kSticky) unread_.insert(first, last);
 }
 
-void KeyOrder::read(Offset offset, std::uint32_t key, bool ready) {
+void KeyOrder::read(Offset offset, std::uint32_t key, Waiting waiting) {
   unread_.cut(offset, offset);
-  if (key != 0) learn(offset, key, ready);
+  if (key != 0) learn(offset, key, waiting);
 }
 
-void KeyOrder::set_pending(Offset offset, std::uint32_t key, bool ready) {
+void KeyOrder::set_pending(Offset offset, std::uint32_t key, Waiting waiting) {
   Message& message = messages_.at(offset);
-  message = {.key = key, .pending = true, .ready = ready, .delivery = message.delivery};
+  message = {.key = key,
+             .pending = true,
+             .ready = waiting.ready,
+             .delivery = message.delivery,
+             .due_us = waiting.due_us};
   Key& state = keys_.at(key);
+  if (waiting.has_started && mode_ != Mode::kSticky &&
+      (state.started == kNoOffset || message.delivery < messages_.find(state.started)->delivery))
+    state.started = offset;
+  if (waiting.due_us != 0) {
+    if (due_.insert({key, waiting.due_us, offset}).second) ++state.due;
+    return refresh(key);
+  }
   const bool is_only = state.pending == 0;
   const std::size_t before = pending_.size();
   const auto added = pending_.insert(is_only ? pending_.end() : state.newest, {key, offset});
@@ -162,7 +202,7 @@ void KeyOrder::pend(Offset offset, bool ready) {
     return;
   }
   unhold(*message, keys_.at(key));
-  set_pending(offset, key, ready);
+  set_pending(offset, key, {.ready = ready, .has_started = true, .due_us = message->due_us});
 }
 
 std::vector<Offset> KeyOrder::held_behind(std::span<const Offset> returned) const {
@@ -177,7 +217,7 @@ std::vector<Offset> KeyOrder::held_behind(std::span<const Offset> returned) cons
   std::uint64_t earliest = deliveries_;  // among the returned messages with a lower offset
   auto lower = returned.begin();
   for (const Offset offset : held) {
-    for (; lower != returned.end() && *lower < offset; ++lower)
+    for (; lower != returned.end() && (*lower < offset || mode_ != Mode::kSticky); ++lower)
       earliest = std::min(earliest, messages_.find(*lower)->delivery);
     if (messages_.find(offset)->delivery > earliest) behind.push_back(offset);
   }
@@ -213,6 +253,12 @@ void KeyOrder::unhold(const Message& message, Key& key) {
 }
 
 void KeyOrder::unpend(Offset offset, const Message& message, Key& key) {
+  if (key.started == offset) key.started = kNoOffset;
+  if (message.due_us != 0) {
+    due_.erase({message.key, message.due_us, offset});
+    --key.due;
+    return;
+  }
   const auto found =
       key.oldest->second == offset ? key.oldest : pending_.find({message.key, offset});
   assert(found != pending_.end());
@@ -257,7 +303,8 @@ void KeyOrder::refresh(std::uint32_t hash) {
     }
   }
   const bool waits = waits_for_retry(hash, key, first);
-  if (deferred_.contains(hash)) deferred_.set_released(hash, !waits);
+  if (deferred_.contains(hash))
+    deferred_.set_released(hash, !waits && !is_stocked(hash, key, first.has_value()));
   if (waits && key.pending > 1)
     backlogged_.insert(hash);
   else if (!backlogged_.empty())
@@ -268,7 +315,7 @@ void KeyOrder::refresh(std::uint32_t hash) {
     key.head = head;
     key.head_target = head_target;
   }
-  if (key.held == 0 && key.pending == 0) keys_.erase(hash);
+  if (key.held + key.pending + key.due + key.pins == 0) keys_.erase(hash);
 }
 
 // A key without a message that can be delivered or acknowledged never waits: nothing would release
@@ -278,6 +325,31 @@ bool KeyOrder::waits_for_retry(std::uint32_t hash, const Key& key,
   if (first && !messages_.find(*first)->ready) return true;
   const std::uint32_t* most = careful_.find(hash);
   return most != nullptr && *most == 1 && (first || key.held > 0);
+}
+
+// Returns how many jobs a busy key keeps in the look-ahead. The other half is for finding new keys.
+std::size_t KeyOrder::share() const {
+  return look_ahead_ / 2 / std::max<std::size_t>(keys_.size(), 1);
+}
+
+// Returns true if a deferred key needs no refill. One starts when half of its share is left.
+bool KeyOrder::is_stocked(std::uint32_t hash, const Key& key, bool has_next) const {
+  if (mode_ == Mode::kSticky) return false;
+  if (share() == 0 && key.held + key.pins > 0) return true;
+  if (!has_next) return false;
+  return deferred_.released(hash) ? key.pending >= std::max<std::size_t>(share(), 1)
+                                  : key.pending > share() / 2;
+}
+
+std::vector<Offset> KeyOrder::find_busy_backlog() const {
+  std::vector<Offset> backlog;
+  for (auto at = pending_.begin(); at != pending_.end();) {
+    const Key& key = *keys_.find(at->first);
+    const std::size_t kept = std::max<std::size_t>(share(), key.held + key.pins > 0 ? 0 : 1);
+    for (std::size_t index = 0; index < key.pending; ++index, ++at)
+      if (index >= kept) backlog.push_back(at->second);
+  }
+  return backlog;
 }
 
 // The first pending message stays, so deferring the others never releases the key.
@@ -323,6 +395,7 @@ void KeyOrder::clear() {
   messages_.clear();
   keys_.clear();
   pending_.clear();
+  due_.clear();
   heads_.clear();
   parked_.clear();
   unread_.clear();

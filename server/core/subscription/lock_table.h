@@ -5,6 +5,8 @@
 // A part of SubscriptionCore, whose window bounds the locks. Pure; one thread.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -43,15 +45,41 @@ class LockTable {
   void release(OffsetRange range, Visit&& visit) {
     held_.cut(range.first, range.last, std::forward<Visit>(visit));
   }
-  // Moves the deadline of the locks that the stream has in `range`.
+  // Moves the deadline of the locks and leftovers that the stream has in `range`.
   void extend(StreamId stream, OffsetRange range, TimeUs deadline_us);
   void clear() { *this = {}; }
 
   // Returns a steady time before which no lock expires.
   std::optional<TimeUs> next_deadline_us() const;
-  // Returns the locks that have expired, which the caller must release. It visits all locks, but
-  // only once that time has passed.
-  std::vector<OffsetRange> find_expired(TimeUs now_us);
+  struct Expired {
+    std::vector<Entry> locks;         // The caller must release them.
+    std::vector<std::uint32_t> keys;  // of the leftovers that have been removed
+  };
+  // Visits all locks, but only once that time has passed.
+  Expired find_expired(TimeUs now_us);
+
+  // A job of a queue is lapsed from its ack timeout or the end of its stream until it is finished.
+  // An acknowledgement of such a job can count even though its stream does not hold it.
+  struct Lapse {
+    StreamId last_holder = 0;  // 0 if the job has been delivered again since
+    std::uint32_t timeouts = 0;
+    bool operator==(const Lapse&) const = default;
+  };
+  const RangeMap<Lapse>& lapsed() const { return lapsed_; }
+  // Adds `lapse.timeouts` to those of the jobs, and returns the highest sum.
+  std::uint32_t add_lapse(OffsetRange range, const Lapse& lapse);
+  bool is_lapsed(OffsetRange range) const;
+  // Returns true if the stream holds each job of `range`, or was the last to hold it until it
+  // lapsed.
+  bool held_last(StreamId stream, OffsetRange range) const;
+  void forget_lapsed(OffsetRange range) { lapsed_.cut(range.first, range.last); }
+
+  // A leftover is the lock of a job that was finished without its holder, which may still be
+  // running it. It occupies the job's key until that stream responds, ends or exceeds its timeout.
+  void add_leftover(Offset offset, const Lock& lock, std::uint32_t key);
+  bool has_leftovers() const { return !leftovers_.empty(); }
+  // Removes the stream's leftovers in `range`, and returns their keys.
+  std::vector<std::uint32_t> take_leftovers(StreamId stream, OffsetRange range);
 
   // An orphan is a message that was deleted while it was locked. Its stream can still acknowledge
   // it with outputs. Call the first function before the locks are released.
@@ -64,9 +92,16 @@ class LockTable {
  private:
   void note_deadline(TimeUs deadline_us);
 
+  struct Leftover {
+    Lock lock;
+    std::uint32_t key = 0;
+  };
+
   RangeMap<Lock> held_;
-  RangeMap<StreamId> orphans_;  // at most limits::kMaxAnsweredRanges
-  TimeUs deadline_us_ = 0;      // no lock expires before it; 0 if none expires
+  RangeMap<Lapse> lapsed_;                // add_lapse() bounds it
+  std::map<Offset, Leftover> leftovers_;  // Their keys get no further jobs, which bounds them.
+  RangeMap<StreamId> orphans_;            // at most limits::kMaxAnsweredRanges
+  TimeUs deadline_us_ = 0;                // no lock expires before it; 0 if none expires
 };
 
 }  // namespace andyx::server

@@ -18,6 +18,7 @@ subscription_core_sources = files(
   'output_rules.cc',
   'rate_limit.cc',
   'retry_queue.cc',
+  'roster.cc',
   'stream_table.cc',
   'due_jobs.cc',
   'cursor.cc',
@@ -27,6 +28,7 @@ subscription_core_sources = files(
   'subscription_core_answers.cc',
   'subscription_core_delivery.cc',
   'subscription_core_keys.cc',
+  'subscription_core_claims.cc',
   'subscription_core_filter.cc',
   'suspects.cc',
 )

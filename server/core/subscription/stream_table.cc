@@ -35,11 +35,18 @@ StreamTable::Stream* StreamTable::find(StreamId id) {
   return found == streams_.end() || found->id != id ? nullptr : &*found;
 }
 
+StreamTable::Stream* StreamTable::find_session(std::uint64_t session) {
+  assert(session != 0);
+  const auto found = std::ranges::find(streams_, session, &Stream::session);
+  return found == streams_.end() ? nullptr : &*found;
+}
+
 // ---- Attaching and ending ----
 
+// A stream with a session outlasts its coordinator, because its jobs have to stay locked.
 Status StreamTable::check(const Options& options) const {
-  const bool superseded =
-      options.attach_epoch < attach_epoch_ && !injected(InjectedFault::kStaleAttachAccepted);
+  const bool superseded = options.attach_epoch < attach_epoch_ && options.session == 0 &&
+                          !injected(InjectedFault::kStaleAttachAccepted);
   if (superseded || (options.attach_epoch <= retired_epoch_ && retired_epoch_ > 0))
     return fail(ErrorCode::kStaleAttach,
                 "the partition has been reassigned: the consumer's attach epoch " +
@@ -50,8 +57,8 @@ Status StreamTable::check(const Options& options) const {
 StreamTable::Stream& StreamTable::add(StreamId id, const Options& options,
                                       const DeliveryPolicy& policy) {
   assert(id != 0 && find(id) == nullptr);
-  assert(options.attach_epoch >= attach_epoch_);
-  attach_epoch_ = options.attach_epoch;
+  assert(options.attach_epoch >= attach_epoch_ || options.session != 0);
+  attach_epoch_ = std::max(attach_epoch_, options.attach_epoch);
   Stream& added = *streams_.insert(
       std::ranges::lower_bound(streams_, id, {}, &Stream::id),
       Stream{.id = id,
@@ -61,6 +68,8 @@ StreamTable::Stream& StreamTable::add(StreamId id, const Options& options,
              .ack_timeout_us = options.ack_timeout_us,
              .max_deliveries = options.max_deliveries,
              .draining = revoked_epoch_ > 0 && options.attach_epoch <= revoked_epoch_});
+  added.session = options.session;
+  added.is_worker = options.worker;
   added.inherits_backoff = options.inherit;
   added.inherits_timeout = options.inherit && options.ack_timeout_us == 0;
   added.inherits_limit = options.inherit && options.max_deliveries == 0;
@@ -83,6 +92,7 @@ void StreamTable::remove(StreamId id) {
   assert(found != streams_.end() && found->id == id && found->held == 0);
   if (id == tester_) tester_ = 0;
   able_ -= found->able() ? 1 : 0;
+  suspended_ -= found->suspended_until_us != 0 ? 1 : 0;
   streams_.erase(found);
 }
 
@@ -90,7 +100,7 @@ std::vector<StreamId> StreamTable::clear() {
   std::vector<StreamId> ids;
   ids.reserve(streams_.size());
   for (const Stream& stream : std::exchange(streams_, {})) ids.push_back(stream.id);
-  able_ = 0;
+  able_ = suspended_ = 0;
   tester_ = 0;
   return ids;
 }
@@ -112,9 +122,27 @@ std::vector<StreamId> StreamTable::find_outdated() {
   std::vector<StreamId> found;
   if (!has_outdated_) return found;
   for (const Stream& stream : streams_)
-    if (stream.outdated && stream.held == 0 && !stream.retired) found.push_back(stream.id);
+    if (stream.outdated && (stream.held == 0 || stream.is_worker) && !stream.retired &&
+        stream.suspended_until_us == 0)
+      found.push_back(stream.id);
   has_outdated_ = std::ranges::any_of(streams_, &Stream::outdated);
   return found;
+}
+
+void StreamTable::suspend(Stream& stream, TimeUs until_us) {
+  assert(stream.session != 0 && stream.suspended_until_us == 0);
+  change(stream, [&] { stream.suspended_until_us = until_us; });
+  ++suspended_;
+}
+
+const StreamTable::Stream* StreamTable::first_suspended() const {
+  if (suspended_ == 0) return nullptr;
+  const Stream* first = nullptr;
+  for (const Stream& stream : streams_) {
+    if (stream.suspended_until_us == 0) continue;
+    if (first == nullptr || stream.suspended_until_us < first->suspended_until_us) first = &stream;
+  }
+  return first;
 }
 
 void StreamTable::revoke(std::uint64_t attach_epoch) {

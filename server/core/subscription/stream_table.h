@@ -27,6 +27,8 @@ class StreamTable {
     bool pipelined = false;  // send ahead in mode resilient, unless the subscription is shared
     bool adaptive = false;   // adapt the prefetch to the rate at which credit is returned
     std::uint32_t max_unconfirmed_acks = 0;  // the consumer's own limit; 0: it has none
+    std::uint64_t session = 0;  // not 0: the consumer claims its jobs when it opens a stream again
+    bool worker = false;        // the stream holds at most one job of a key
   };
   struct Stream {
     StreamId id = 0;
@@ -53,12 +55,21 @@ class StreamTable {
     bool waits_until_empty = false;  // pipelined: it holds, or is about to get, a message alone
     std::optional<AdaptivePrefetch> prefetch{};
 
-    bool live() const { return !draining && !retired; }
+    std::uint64_t session = 0;
+    bool is_worker = false;
+    std::uint64_t awaited_commit = 0;  // not 0: the ticket of the change that adds it to the roster
+    TimeUs suspended_until_us = 0;     // not 0: it has no consumer, but keeps its locks until then
+
+    bool live() const { return !draining && !retired && suspended_until_us == 0; }
     bool has_credit() const {
       return credit_bytes > 0 && credit_messages > 0 && (!prefetch || prefetch->room() > 0);
     }
-    bool ready() const { return live() && !paused && has_credit(); }
+    bool ready() const { return live() && !paused && awaited_commit == 0 && has_credit(); }
     bool able() const { return ready() && !tests; }
+    // Returns when a lock that is taken or extended now expires, or 0 if it does not.
+    TimeUs deadline_us(TimeUs now_us) const {
+      return ack_timeout_us == 0 ? 0 : now_us + static_cast<TimeUs>(ack_timeout_us);
+    }
     bool reached_limit(std::uint32_t failures) const {
       return max_deliveries > 0 && failures >= max_deliveries;
     }
@@ -72,6 +83,7 @@ class StreamTable {
   // Returns null if the stream is not attached. add() and remove() invalidate the pointer.
   Stream* find(StreamId id);
   const Stream* find(StreamId id) const { return const_cast<StreamTable*>(this)->find(id); }
+  Stream* find_session(std::uint64_t session);
   auto begin() { return streams_.begin(); }
   auto end() { return streams_.end(); }
   auto begin() const { return streams_.begin(); }
@@ -103,8 +115,13 @@ class StreamTable {
 
   // Applies a new policy. Streams that cannot follow it become outdated, and get no more messages.
   void follow_policy(const DeliveryPolicy& before, const DeliveryPolicy& policy);
-  // Returns the outdated streams that hold no messages.
+  // Returns the outdated streams that hold no messages or are workers.
   std::vector<StreamId> find_outdated();
+
+  // Stops deliveries to a stream whose consumer has until this steady time to return.
+  void suspend(Stream& stream, TimeUs until_us);
+  // Returns the suspended stream whose time ends first, or null.
+  const Stream* first_suspended() const;
 
   // Stops deliveries to the streams up to this epoch, including those that have yet to attach.
   void revoke(std::uint64_t attach_epoch);
@@ -147,7 +164,7 @@ class StreamTable {
 
  private:
   std::vector<Stream> streams_;  // ordered by id
-  std::size_t able_ = 0;
+  std::size_t able_ = 0, suspended_ = 0;
   std::size_t turn_ = 0;
   StreamId tester_ = 0;
   std::uint64_t attach_epoch_ = 0, revoked_epoch_ = 0, retired_epoch_ = 0;

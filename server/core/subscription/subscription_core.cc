@@ -10,9 +10,9 @@ namespace andyx::server {
 
 SubscriptionCore::SubscriptionCore(SubscriptionId id, protocol::SubscriptionType type,
                                    protocol::SubscriptionMode mode, bool key_ordered,
-                                   std::uint32_t key_look_ahead, KeyOrder::Mode key_mode)
-    : id_(id), type_(type), mode_(mode), key_mode_(key_mode), key_look_ahead_(key_look_ahead) {
-  if (key_ordered && !resilient()) keys_ = std::make_unique<KeyOrder>(key_mode);
+                                   QueueLimits limits, KeyOrder::Mode key_mode)
+    : id_(id), type_(type), mode_(mode), key_mode_(key_mode), limits_(limits) {
+  if (key_ordered && !resilient()) keys_ = std::make_unique<KeyOrder>(key_mode, limits.look_ahead);
 }
 
 SubscriptionCore::~SubscriptionCore() = default;
@@ -26,8 +26,16 @@ bool SubscriptionCore::resilient() const { return mode_ == protocol::Subscriptio
 std::size_t SubscriptionCore::mature_room() const {
   if (!due_.maturing().empty()) return 0;
   const std::uint64_t matured = due_.matured().offsets();
-  if (matured >= limits::kMaxMatured) return 0;
-  return std::min<std::uint64_t>(limits::kMaxMatured - matured, window());
+  if (!is_queue()) return std::min(saturating_sub(limits_.ready_due, matured), window());
+  // Otherwise, a steady flow of due jobs could keep the lane reading keys instead of delivering.
+  if (keys_ && keys_->unread() > 0 && redelivery_.pending) return 0;
+  const std::uint64_t ready = std::min<std::uint64_t>(
+      matured, keys_ ? std::max<std::uint64_t>(keys_->heads(), keys_->unread())
+                     : retries_.waiting().offsets());
+  const std::uint64_t room = std::min({saturating_sub(limits_.ready_due, ready),
+                                       saturating_sub(limits_.all_due, matured), window()});
+  // Beyond this number, window() charges one and a half messages for each.
+  return matured + room <= limits::kMaxMatured ? room : std::min(room, ((2 * window()) + 2) / 3);
 }
 
 void SubscriptionCore::mature(std::span<const DueKey> due, DueKey cursor) {
@@ -185,6 +193,22 @@ Offset SubscriptionCore::next_unanswered(Offset from) const {
   return next < committed_ ? next : kNoOffset;
 }
 
+// Jobs finish and are admitted all the time, so a limit counts as full at 99 percent.
+std::string_view SubscriptionCore::reached_limit() const {
+  if (!is_queue()) return {};
+  if (due_.matured().offsets() >= limits_.all_due - (limits_.all_due / 100))
+    return "too many delayed jobs are due and unfinished";
+  const bool has_more = next_fresh() < committed_ || next_deferred() || due_.passed() > 0;
+  if (has_more && unanswered() > 0 && window() < 2 + (limits_.gaps / 100))
+    return "too many jobs are unfinished between those that have finished";
+  return {};
+}
+
+bool SubscriptionCore::awaits_running_job(Offset offset) const {
+  return is_queue() && !locks_.held().empty() && locks_.held().lower(0)->value.deadline_us != 0 &&
+         !retries_.later().contains(offset) && retries_.dead().next(offset) != offset;
+}
+
 AckLimit SubscriptionCore::paused_at(Now now) const {
   for (const Stream& stream : streams_) {
     if (stream.live() && stream.held > 0 && now.steady_us < stream.paused_until_us)
@@ -197,6 +221,7 @@ std::string_view SubscriptionCore::blocked() const {
   const auto any = [&](auto&& is) { return std::any_of(streams_.begin(), streams_.end(), is); };
   if (!any([](const Stream& s) { return !s.retired; })) return "no consumer is attached";
   if (!any([](const Stream& s) { return s.live(); })) return "the partition changes its consumer";
+  if (roster_.is_waiting()) return "waiting for the workers to claim their jobs";
   const bool dead = !retries_.dead().empty();
   const bool later = !retries_.later().empty();
   if (resilient()) {
@@ -208,7 +233,9 @@ std::string_view SubscriptionCore::blocked() const {
     return "a message over which consumers have ended is delivered alone";
   const bool fresh = next_fresh() < committed_ || next_deferred();
   const bool set_aside = keys_ && !(keys_->parked().empty() && keys_->deferred().ranges().empty());
+  const bool has_all_due = is_queue() && due_.matured().offsets() >= limits_.all_due;
   if (retries_.waiting().empty() && !fresh && !set_aside) {
+    if (has_all_due) return "too many due jobs are unfinished";
     if (later) return "waiting for the delay of an unacknowledged message";
     if (dead) return "waiting for the dead-letter topic";
     return "nothing to deliver";
@@ -218,11 +245,10 @@ std::string_view SubscriptionCore::blocked() const {
       !has_exclusive_keys() || next_redelivery_keyed() || (fresh && !look_ahead_full());
   if (needs_credit && !any([](const Stream& s) { return s.live() && s.has_credit(); }))
     return "the consumer has given no credit";
-  if (needs_credit && streams_.able() == 0)
+  if (needs_credit && streams_.able() == 0 && !has_joining_)
     return "the connection of the consumer is congested, or over a quota";
   if (keys_ ? next_redelivery_keyed().has_value() : !retries_.waiting().empty()) return {};
-  if (has_exclusive_keys() && due_.matured().offsets() >= limits::kMaxMatured)
-    return "look-ahead for key order is full";
+  if (has_all_due) return "too many due jobs are unfinished";
   if (!fresh && later && locks_.held().empty())
     return "waiting for the delay of an unacknowledged message";
   if (!fresh) return "waiting for the consumers that have the keys of what is left";

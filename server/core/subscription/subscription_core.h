@@ -4,15 +4,18 @@
 //
 // Every offset below next_ is exactly one of: answered, in flight (held by a stream), waiting for
 // redelivery (at once, or later), dead (waiting for the dead-letter topic), or set aside for the
-// order of its key (parked, or deferred while that key waits for a retry). From next_ on an offset
-// is fresh, or answered ahead; or, after a restart, one of those that wait. Delayed messages whose
-// time has not come are passed: they count as answered until the due index brings them; then they
-// are `matured`, unanswered in spite of the answered set, also below the floor. All are kept as
-// ranges.
+// order of its key (parked, or deferred while that key waits for a retry or is busy). From next_ on
+// an offset is fresh, or answered ahead; or, after a restart, one of those that wait. Delayed
+// messages whose time has not come are passed: they count as answered until the due index brings
+// them; then they are `matured`, unanswered in spite of the answered set, also below the floor. All
+// are kept as ranges.
 //
 // A stream is a consumer attached to this partition. In a shared subscription streams of one attach
 // epoch share the flow, and an attach with a newer epoch ends those of older ones; in the other
 // types every attach ends the stream before it.
+//
+// A queue is a subscription of that type or a share group. docs/concepts/queues.md has its rules,
+// and docs/internals/subscriptions.md lists the classes that this one combines.
 //
 // Work is pulled:
 //   while (auto want = core.next_want()) {             // at most one pending for each lane
@@ -41,6 +44,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/shared_bytes.h"
+#include "server/core/base/queue_limits.h"
 #include "server/core/base/range_map.h"
 #include "server/core/subscription/cursor.h"
 #include "server/core/subscription/due_jobs.h"
@@ -48,6 +52,8 @@
 #include "server/core/subscription/lock_table.h"
 #include "server/core/subscription/offset_set.h"
 #include "server/core/subscription/retry_queue.h"
+#include "server/core/subscription/roster.h"
+#include "server/core/subscription/starvation.h"
 #include "server/core/subscription/stream_table.h"
 
 namespace andyx::protocol {  // of the generated headers, which are too heavy for everybody
@@ -72,11 +78,10 @@ struct Now {
 class SubscriptionCore {
  public:
   // One of: create() for a new subscription, or apply() of its changes; then open(). `key_ordered`
-  // matters to nonresilient ones: resilient ones are in order as they are. `key_look_ahead` bounds
-  // the parked messages.
+  // matters to nonresilient ones: resilient ones are in order as they are. `key_mode` also
+  // specifies whether it is a queue.
   SubscriptionCore(SubscriptionId id, protocol::SubscriptionType type,
-                   protocol::SubscriptionMode mode, bool key_ordered,
-                   std::uint32_t key_look_ahead = limits::kMaxKeyLookAhead,
+                   protocol::SubscriptionMode mode, bool key_ordered, QueueLimits limits = {},
                    KeyOrder::Mode key_mode = KeyOrder::Mode::kSticky);
   ~SubscriptionCore();
   SubscriptionCore(SubscriptionCore&&) noexcept;
@@ -112,11 +117,11 @@ class SubscriptionCore {
   // never change, so streams that would now get others receive no more messages; see
   // end_outdated().
   void set_policy(const DeliveryPolicy& policy);
-  // Detaches and returns the outdated streams that hold no messages.
-  std::vector<StreamId> end_outdated();
-  // Continues at the same position, as after a restart. No stream may be attached.
+  // Suspends and returns the outdated streams that hold no messages or are workers.
+  std::vector<StreamId> end_outdated(Now now = {});
+  // Continues at the same position, as after a restart. Only suspended streams may be attached.
   void change_type(protocol::SubscriptionType type, protocol::SubscriptionMode mode,
-                   bool key_ordered, Now now);
+                   bool key_ordered, Now now, KeyOrder::Mode key_mode = KeyOrder::Mode::kSticky);
 
   // --- The partition
 
@@ -145,6 +150,10 @@ class SubscriptionCore {
   // --- Streams
 
   using StreamOptions = StreamTable::Options;
+  struct Claim {  // of a job that the consumer received on an earlier stream
+    Offset offset = 0;
+    std::uint32_t key = 0;  // its hash, if the queue has key order
+  };
   struct Attached {
     Offset floor = 0;
     Offset committed = 0;
@@ -152,10 +161,18 @@ class SubscriptionCore {
     bool pipelined = false;
     std::uint64_t ack_timeout_us = 0;  // in effect; the consumer of a pipelined stream enforces it
     std::uint32_t max_unconfirmed_acks = 0;  // likewise; 0 unless the stream is pipelined
+    bool takes_claims =
+        false;  // the session is in the roster, and the stream holds the other claims
+    std::vector<OffsetRange> lost_claims{}, finished_claims{};
   };
   // kStaleAttach: a newer epoch was here, or this one is retired. kCreditOverflow. A stream that is
-  // attached already starts anew.
-  Result<Attached> attach(StreamId stream, const StreamOptions& options, Now now);
+  // attached already starts anew, and one of the same session ends. `claims` must be ascending and
+  // committed.
+  Result<Attached> attach(StreamId stream, const StreamOptions& options, Now now,
+                          std::span<const Claim> claims = {});
+  // Keeps the locks of a stream for limits::kClaimTimeoutMs, so that its consumer can claim them. A
+  // stream without a session or without locks is detached instead.
+  void suspend(StreamId stream, Now now);
   // Everything it held waits for redelivery, uncounted: what ended the consumer is not known. After
   // the second end over a message it comes alone, and each further one counts as a failed delivery.
   // Unknown streams are ignored.
@@ -179,8 +196,10 @@ class SubscriptionCore {
                   Backoff backoff = {});
   // Detaches the stream, and counts a failed delivery of each message that it holds.
   void abandon(StreamId stream, Now now);
-  // Returns true if all of `range` is in flight to the stream or below oldest_unanswered().
-  bool holds(StreamId stream, OffsetRange range) const;
+  // Returns true if all of `range` is in flight to the stream or below oldest_unanswered(). With
+  // `or_lapsed`, its lock may also have expired, provided that the message has not been delivered
+  // again and is not a dead letter.
+  bool holds(StreamId stream, OffsetRange range, bool or_lapsed = false) const;
 
   // The partition changes its consumer. revoke: streams up to this epoch get nothing more (nor do
   // those that attach under it yet). drained:
@@ -205,8 +224,10 @@ class SubscriptionCore {
   // that leave too many ranges).
   //
   // On a pipelined stream, a message that has to be redelivered takes back all the others that the
-  // stream holds. `reason` applies to the kind dead_letter. The kind expired is ignored for
-  // messages that the stream does not hold.
+  // stream holds. `reason` applies to the kind dead_letter, and in a queue to a nack at the
+  // delivery limit. The kind expired is ignored for messages that the stream does not hold.
+  //
+  // In a queue, any stream can acknowledge or skip a lapsed job that is the oldest of its key.
   Status answer(StreamId stream, protocol::AnswerKind kind, std::span<const OffsetRange> ranges,
                 std::uint64_t delay_us, Now now, std::string_view reason = {});
 
@@ -224,6 +245,18 @@ class SubscriptionCore {
   };
   // Since the last call: after answer() and advance(), for the consumers to be told.
   std::vector<TakenBack> taken_back() { return std::exchange(taken_back_, {}); }
+  // These do the same for the streams that have a session. They return the jobs whose locks have
+  // expired, and those that a late acknowledgement of another stream has finished.
+  std::vector<TakenBack> lost_locks() { return std::exchange(lost_locks_, {}); }
+  std::vector<TakenBack> finished_elsewhere() { return std::exchange(finished_elsewhere_, {}); }
+
+  // The key of a worker's response and a new member of the roster wait until their change is
+  // committed. This returns a ticket if any have begun to wait since the last call, and otherwise
+  // 0.
+  std::uint64_t take_commit_ticket() { return std::exchange(commit_ticket_, 0); }
+  // Reports the outcome for all changes before that call. After a failure, the streams start
+  // without their entries, and the keys wait for another report.
+  void report_commit(std::uint64_t ticket, bool is_committed);
 
   // --- Time
 
@@ -269,8 +302,9 @@ class SubscriptionCore {
 
   // The next batch to fetch. It is pending until take() or fetch_failed(); meanwhile the other lane
   // (fresh and deferred messages; redeliveries, matured and parked messages) may want a batch, too.
-  // Redeliveries get one message in five while both have work.
-  std::optional<Want> next_want();
+  // Redeliveries get one message in five while both have work. Without `now`, busy keys are not
+  // deferred.
+  std::optional<Want> next_want(Now now = {});
 
   // Ranges of `batch`, which holds want.from, that go to streams with credit now; appended to
   // `out`, ascending for each stream. They are in flight from here on. To each stream as many as
@@ -307,6 +341,7 @@ class SubscriptionCore {
   struct Run {
     Offset last = 0;
     std::uint32_t failures = 0;
+    bool has_timed_out = false;  // in a queue, since this main began to serve
   };
   // Returns how often the delivery of want.from has failed, and how far the same holds for the
   // consecutive messages that the lane delivers next.
@@ -401,6 +436,13 @@ class SubscriptionCore {
   Offset next_unanswered(Offset from) const;
   // Why nothing is delivered; empty when something is.
   std::string_view blocked() const;
+  // Describes the limit that keeps a queue from starting further jobs. Empty if there is none.
+  std::string_view reached_limit() const;
+  // Returns true if a job is running within its lock, and this one is not waiting for a retry.
+  bool awaits_running_job(Offset offset) const;
+  // Returns the last job since the previous call whose lock has expired more than once, or
+  // kNoOffset.
+  Offset take_repeated_timeout() { return std::exchange(repeated_timeout_, kNoOffset); }
   // Returns the limit at which the consumer has paused in the last seconds, provided that it still
   // has messages to process. Otherwise, `acks` is 0.
   AckLimit paused_at(Now now) const;
@@ -410,6 +452,8 @@ class SubscriptionCore {
   SubscriptionId id() const { return id_; }
   protocol::SubscriptionType type() const { return type_; }
   protocol::SubscriptionMode mode() const { return mode_; }
+  bool is_queue() const { return key_mode_ != KeyOrder::Mode::kSticky; }
+  bool has_queue_keys() const { return keys_ && is_queue(); }
   bool has_exclusive_keys() const { return keys_ && key_mode_ == KeyOrder::Mode::kExclusive; }
   Offset floor() const { return cursor_.answered().floor(); }
   bool attached(StreamId stream) const;  // or retired
@@ -432,17 +476,19 @@ class SubscriptionCore {
   // Answers.
   Status check_answer(StreamId stream, protocol::AnswerKind kind,
                       std::span<const OffsetRange> ranges, std::uint64_t delay_us) const;
-  // How many were not answered before.
-  std::uint64_t settle(Offset first, Offset last);
+  bool may_finish_late(StreamId stream, OffsetRange range) const;
+  // How many were not answered before. `by` is the stream that has responded, if any.
+  std::uint64_t settle(Offset first, Offset last, StreamId by = 0);
   std::uint64_t settle_unless_late(const OffsetRange& range, StreamId stream);
-  std::uint64_t settle_all(Offset first, Offset last);
+  std::uint64_t settle_all(Offset first, Offset last, StreamId by = 0);
   std::uint64_t settle_matured(Offset first, Offset last);
-  void drop(Offset first, Offset last);
+  void drop(Offset first, Offset last, StreamId by = 0);
   struct Failure {
     std::uint64_t delay_us = 0;
     bool backs_off = true;           // applies if there is no delay
     bool others_first = false;       // prefer another stream for the redelivery
     std::string_view dead_reason{};  // not empty: the messages become dead letters
+    std::string_view error{};        // is added to the reason at the delivery limit
   };
   void give_back(std::span<const OffsetRange> ranges, const Failure& failure, Now now);
   void queue_dead_letters(Offset first, Offset last);
@@ -456,6 +502,15 @@ class SubscriptionCore {
   void note_removal(Offset first, Offset last);
   void answer_orphans(StreamId stream, OffsetRange range, bool is_done);
   void become_due(Offset first, Offset last, StreamId avoid);
+
+  void time_out(std::span<const LockTable::Entry> locks, Now now);
+
+  // Claims, and keys that outlast their jobs.
+  void join_roster(Stream& stream, std::span<const Claim> claims, Attached& attached, Now now);
+  bool claim(Stream& stream, Claim job, Now now);
+  std::uint64_t next_commit_ticket();
+  void pin_until_commit(StreamId stream, OffsetRange range);
+  void free_leftovers(StreamId stream, OffsetRange range);
 
   // Messages over which consumers ended.
   void give_back_all(Stream& stream, Now now);
@@ -499,13 +554,16 @@ class SubscriptionCore {
   void take_fresh_keyed(Take& take);
   bool take_fresh_keyed_one(Take& take, std::uint64_t chunk, std::uint64_t& left, Stream*& anybody);
   void take_waiting_keyed(Offset from, Take& take);
-  void take_waiting_exclusive(Offset from, Take& take);
+  void take_waiting_jobs(Offset from, Take& take);
+  bool awaits_scan(Offset head) const;
   std::optional<Offset> next_redelivery_keyed() const;
   void emit_waiting_keyed(Offset offset, std::uint32_t key, Stream& stream, Take& take);
 
-  // Keys that wait for a retry.
+  // Keys that wait for a retry or are busy.
   bool look_ahead_full() const;
-  void defer_backlog();
+  void defer(std::span<const Offset> backlog);
+  void defer_busy_keys(Now now);
+  void count_scanned(std::uint64_t offsets);
   bool may_defer(Offset offset) const;
   std::optional<Offset> next_deferred() const;
   bool may_restore(Offset offset) const;
@@ -516,7 +574,7 @@ class SubscriptionCore {
   protocol::SubscriptionType type_;
   protocol::SubscriptionMode mode_;
   KeyOrder::Mode key_mode_;
-  std::uint32_t key_look_ahead_;
+  QueueLimits limits_;
   DeliveryPolicy policy_;
 
   Cursor cursor_;
@@ -524,7 +582,14 @@ class SubscriptionCore {
   LockTable locks_;
   RetryQueue retries_;
   std::unique_ptr<KeyOrder> keys_;  // of ordered ones
+  Roster roster_;
+  Starvation starvation_;
   Offset next_ = 0;
+  RangeMap<Nothing>
+      claimed_ahead_;      // unfinished jobs that were claimed before `next_` reached them
+  Offset failed_end_ = 0;  // The messages that had failed before open() are below it.
+  // The sweep of deferred messages and the fresh scan take turns. These count their offsets.
+  std::uint64_t swept_ = 0, scanned_ = 0;
   Offset log_start_ = 0;
   Offset committed_ = 0;
   StreamTable streams_;
@@ -536,7 +601,16 @@ class SubscriptionCore {
   // else, to whoever comes next: all that waits from redelivery_from_ on, suspects too, in order.
   bool catches_up_ = false;
 
-  std::vector<TakenBack> taken_back_;
+  struct Pin {
+    std::uint64_t ticket = 0;
+    std::uint32_t key = 0;
+  };
+  std::vector<Pin> uncommitted_;  // ascending; a pinned key gets no further job, which bounds them
+  std::uint64_t commit_ticket_ = 0;
+  bool has_joining_ = false;  // some stream may wait for its entry in the roster
+
+  std::vector<TakenBack> taken_back_, lost_locks_, finished_elsewhere_;
+  Offset repeated_timeout_ = kNoOffset;
 };
 
 }  // namespace andyx::server

@@ -54,7 +54,10 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
   Stream& from = *streams_.find(stream);
   if (from.retired && !is_final(kind)) return {};
   const std::uint64_t held_before = from.held;
-  if (kind == AnswerKind::unacknowledge) give_back(ranges, {.delay_us = delay_us}, now);
+  if (from.is_worker && keys_ && (is_final(kind) || kind == AnswerKind::unacknowledge))
+    for (const OffsetRange& range : ranges) pin_until_commit(stream, range);
+  if (kind == AnswerKind::unacknowledge)
+    give_back(ranges, {.delay_us = delay_us, .error = is_queue() ? reason : ""}, now);
   if (kind == AnswerKind::dead_letter) reject(ranges, reason, now);
   if (kind == AnswerKind::give_back) return_unseen(from, ranges);
   if (kind == AnswerKind::give_back && from.prefetch)
@@ -66,13 +69,15 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
       const std::uint64_t settled = settle_unless_late(range, stream);
       if (kind == AnswerKind::skip) cursor_.totals().skipped += settled;
     } else if (kind == AnswerKind::extend) {
-      if (from.ack_timeout_us > 0 && from.held > 0)
-        locks_.extend(stream, range, now.steady_us + static_cast<TimeUs>(from.ack_timeout_us));
+      const bool expires = !injected(InjectedFault::kLockNeverExpires);
+      if (from.ack_timeout_us > 0)
+        locks_.extend(stream, range, expires ? from.deadline_us(now.steady_us) : 0);
     } else if (kind == AnswerKind::expired) {
       for (const auto& held : locks_.held_by(stream, range))
         leave_out(held.first, held.last,
                   policy_.dead_letter_expired ? LeftOut::kExpiredDeadLetter : LeftOut::kExpired);
     }
+    if (locks_.has_leftovers() && kind != AnswerKind::extend) free_leftovers(stream, range);
   }
   if (!from.pipeline || from.held == held_before) return {};
   if (is_final(kind) || kind == AnswerKind::expired)
@@ -102,7 +107,8 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
                     " ms",
                 "Use a shorter delay, or produce the message again as a delayed message.");
   const Offset delivered = next_fresh();
-  const bool others_hold = locks_.held().offsets() > from->held && kind != AnswerKind::expired;
+  const bool others_hold = locks_.held().offsets() > from->held && kind != AnswerKind::expired &&
+                           !(from->is_worker && kind == AnswerKind::extend);
   std::size_t ahead = 0;
   for (const OffsetRange& range : ranges) {
     if (range.first > range.last)
@@ -113,10 +119,13 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
                   "cannot acknowledge " + describe(range) + ": the partition ends before offset " +
                       std::to_string(committed_),
                   "Acknowledge only messages that were delivered to this consumer.");
-    if (range.last > delivered || splits_deferred(range, stream)) ++ahead;
+    if ((range.last > delivered && !claimed_ahead_.contains(range.last)) ||
+        splits_deferred(range, stream))
+      ++ahead;
     // Late: what a retired stream gives back or extends is no longer its own.
     if (!others_hold || (from->retired && !is_final(kind))) continue;
-    if (const auto foreign = locks_.first_foreign(stream, range))
+    const auto foreign = locks_.first_foreign(stream, range);
+    if (foreign && !(settles(kind) && may_finish_late(stream, range)))
       return fail(ErrorCode::kNotYours, "cannot acknowledge " + describe(range) + ": offset " +
                                             std::to_string(foreign->first) +
                                             " is in flight to another consumer");
@@ -125,6 +134,21 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
   // A dead letter occupies a range of the history until it is stored.
   const std::size_t marked = kind == AnswerKind::dead_letter ? cursor_.history().size() : 0;
   return check_ranges_ahead(cursor_.answered().range_count() + marked + ahead);
+}
+
+// Returns true if each job that other streams hold in `range` is lapsed, and is the oldest of its
+// key apart from those that are finished with it.
+bool SubscriptionCore::may_finish_late(StreamId stream, OffsetRange range) const {
+  if (injected(InjectedFault::kLateAckRejected)) return false;
+  for (auto part = locks_.first_foreign(stream, range); part;
+       part = locks_.first_foreign(stream, {part->last + 1, range.last})) {
+    if (!locks_.is_lapsed(*part)) return false;
+    for (Offset offset = part->first; keys_ && offset <= part->last; ++offset) {
+      const Offset before = keys_->held_before(offset);
+      if (before != kNoOffset && (before < range.first || before > range.last)) return false;
+    }
+  }
+  return true;
 }
 
 Result<bool> SubscriptionCore::check_outputs(StreamId stream, Offset offset) const {
@@ -140,7 +164,12 @@ Result<bool> SubscriptionCore::check_outputs(StreamId stream, Offset offset) con
             ": it is no longer in flight to this consumer, and may have expired or been deleted without an acknowledgement",
         "Check whether the target has the outputs, because the message is not redelivered.");
   }
+  // If another stream holds it, check_answer() has found that it is the oldest job of its key.
   if ((!resilient() && !keys_) || locks_.held().contains(offset)) return true;
+  // A worker only receives the oldest job of a key. For others, the scan must have reached the job.
+  if (locks_.is_lapsed(message) && !keys_->taken_back().contains(offset) &&
+      (streams_.find(stream)->is_worker || (keys_->key_of(offset) != 0 && keys_->alone(offset))))
+    return true;
   // The acknowledgement of a message that was taken back would be ignored.
   if (offset == oldest_unanswered() && !(keys_ && keys_->taken_back().contains(offset)))
     return true;
@@ -153,7 +182,7 @@ Result<bool> SubscriptionCore::check_outputs(StreamId stream, Offset offset) con
 
 // All but what was taken back from the stream: it speaks of an earlier delivery.
 std::uint64_t SubscriptionCore::settle_unless_late(const OffsetRange& range, StreamId stream) {
-  if (!keys_ || keys_->taken_back().empty()) return settle(range.first, range.last);
+  if (!keys_ || keys_->taken_back().empty()) return settle(range.first, range.last, stream);
   std::vector<OffsetRange> late;
   for (auto* entry = keys_->taken_back().lower(range.first);
        entry != nullptr && entry->first <= range.last;
@@ -162,32 +191,34 @@ std::uint64_t SubscriptionCore::settle_unless_late(const OffsetRange& range, Str
   std::uint64_t settled = 0;
   Offset from = range.first;
   for (const OffsetRange& hole : late) {
-    if (from < hole.first) settled += settle(from, hole.first - 1);
+    if (from < hole.first) settled += settle(from, hole.first - 1, stream);
     from = hole.last + 1;
   }
-  return from <= range.last ? settled + settle(from, range.last) : settled;
+  return from <= range.last ? settled + settle(from, range.last, stream) : settled;
 }
 
 // All but what is on its way to the dead-letter topic: that has its answer.
-std::uint64_t SubscriptionCore::settle(Offset first, Offset last) {
+std::uint64_t SubscriptionCore::settle(Offset first, Offset last, StreamId by) {
   std::uint64_t settled = 0;
   if (!retries_.dead().round().empty()) {
     for (auto* round = retries_.dead().round().lower(first);
          round != nullptr && round->first <= last; round = retries_.dead().round().lower(first)) {
       const OffsetRange hole{round->first, round->last};
-      if (first < hole.first) settled += settle_all(first, hole.first - 1);
+      if (first < hole.first) settled += settle_all(first, hole.first - 1, by);
       if (hole.last >= last) return settled;
       first = hole.last + 1;
     }
   }
-  return settled + settle_all(first, last);
+  return settled + settle_all(first, last, by);
 }
 
-std::uint64_t SubscriptionCore::settle_all(Offset first, Offset last) {
+std::uint64_t SubscriptionCore::settle_all(Offset first, Offset last, StreamId by) {
   std::uint64_t settled = cursor_.finish({first, last});
   if (settled > 0 && last >= next_) due_.note_finished_early();
   settled += settle_matured(first, last);
-  if (settled > 0) drop(first, last);
+  if (settled == 0) return 0;
+  drop(first, last, by);
+  locks_.forget_lapsed({first, last});
   return settled;
 }
 
@@ -198,16 +229,33 @@ std::uint64_t SubscriptionCore::settle_matured(Offset first, Offset last) {
   });
 }
 
-// Takes first..last out of delivery, wherever they are.
-void SubscriptionCore::drop(Offset first, Offset last) {
+// Takes first..last out of delivery, wherever they are. In a queue, a job's key stays with a holder
+// other than `by`.
+void SubscriptionCore::drop(Offset first, Offset last, StreamId by) {
   const auto forget = [&](const auto& piece) {
     if (!keys_) return;
     for (Offset offset = piece.first; offset <= piece.last; ++offset) keys_->forget(offset);
   };
+  std::vector<LockTable::Entry> foreign;
   locks_.release({first, last}, [&](const LockTable::Entry& piece) {
     streams_.find(piece.value.stream)->held -= piece.last - piece.first + 1;
-    forget(piece);
+    if (is_queue() && piece.value.stream != by)
+      foreign.push_back(piece);
+    else
+      forget(piece);
   });
+  for (const LockTable::Entry& piece : foreign) {
+    if (by != 0 && streams_.find(piece.value.stream)->session != 0)
+      finished_elsewhere_.push_back({piece.value.stream, {piece.first, piece.last}});
+    for (Offset offset = piece.first; keys_ && offset <= piece.last; ++offset) {
+      const std::uint32_t key = keys_->key_of(offset);
+      if (key == 0) continue;
+      keys_->pin(key);
+      locks_.add_leftover(offset, piece.value, key);
+    }
+    forget(piece);
+  }
+  claimed_ahead_.cut(first, last);
   retries_.drop({first, last}, forget);
   if (!keys_) return;
   while (const auto* parked = keys_->parked().lower(first)) {
@@ -248,7 +296,10 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, const Fail
       const TimeUs due_us = due_us_of(from, count);
       const TimeUs due_wall_us = due_us == 0 ? 0 : now.wall_us + (due_us - now.steady_us);
       std::string reason(failure.dead_reason);
-      if (reason.empty() && from.reached_limit(count)) reason = kDeliveryLimitReason;
+      if (reason.empty() && from.reached_limit(count)) {
+        reason = kDeliveryLimitReason;
+        if (!failure.error.empty()) reason.append(": ").append(failure.error);
+      }
       give_back_piece({at, to - 1, first_delivered_us, count, due_wall_us, reason}, avoid, due_us);
       at = to;
     };
@@ -389,27 +440,50 @@ void SubscriptionCore::give_back_piece(const RedeliveryRange& piece, StreamId av
 
 // ---- Time ----
 
-// Of ack timeouts and delayed redeliveries. Coarse: one noted deadline, and a scan of what is held
-// when it has passed.
+// Coarse: each part notes one deadline, and scans its entries when that has passed.
 std::optional<TimeUs> SubscriptionCore::next_deadline_us() const {
-  const auto lock_us = locks_.next_deadline_us();
-  const auto retry_us = retries_.next_deadline_us();
-  if (lock_us && retry_us) return std::min(*lock_us, *retry_us);
-  return lock_us ? lock_us : retry_us;
+  std::optional<TimeUs> next_us;
+  if (const Stream* const suspended = streams_.first_suspended())
+    next_us = suspended->suspended_until_us;
+  for (const auto at_us : {locks_.next_deadline_us(), retries_.next_deadline_us(),
+                           roster_.deadline_us(), starvation_.deadline_us()})
+    if (at_us) next_us = std::min(*at_us, next_us.value_or(*at_us));
+  return next_us;
 }
 
 void SubscriptionCore::advance(Now now) {
-  if (const auto expired = locks_.find_expired(now.steady_us); !expired.empty())
-    give_back(expired, {.others_first = true}, now);
+  const LockTable::Expired expired = locks_.find_expired(now.steady_us);
+  if (!expired.locks.empty()) time_out(expired.locks, now);
+  for (const std::uint32_t key : expired.keys) keys_->unpin(key);
+  for (const Stream* suspended = streams_.first_suspended();
+       suspended != nullptr && suspended->suspended_until_us <= now.steady_us;
+       suspended = streams_.first_suspended())
+    detach(suspended->id, now);
+  if (roster_.advance(now.steady_us)) cursor_.touch();
+  starvation_.advance(now.steady_us);
   for (const auto& due : retries_.take_due(now.steady_us))
     become_due(due.first, due.last, due.value.avoid);
+}
+
+void SubscriptionCore::time_out(std::span<const LockTable::Entry> locks, Now now) {
+  std::vector<OffsetRange> ranges;
+  for (const LockTable::Entry& lock : locks) {
+    const OffsetRange range = ranges.emplace_back(OffsetRange{lock.first, lock.last});
+    if (!is_queue()) continue;
+    const StreamId stream = lock.value.stream;
+    if (locks_.add_lapse(range, {.last_holder = stream, .timeouts = 1}) > 1)
+      repeated_timeout_ = range.first;
+    if (streams_.find(stream)->session != 0) lost_locks_.push_back({stream, range});
+  }
+  give_back(ranges, {.others_first = true}, now);
 }
 
 // After a restart they may lie where fresh delivery has not come to yet: it will find them.
 void SubscriptionCore::become_due(Offset first, Offset last, StreamId avoid) {
   if (first < next_) wait({first, std::min(last, next_ - 1)}, avoid);
-  due_.matured().for_each_in(std::max(first, next_), last,
-                             [&](Offset from, Offset to) { wait({from, to}, avoid); });
+  const auto wait_now = [&](Offset from, Offset to) { wait({from, to}, avoid); };
+  due_.matured().for_each_in(std::max(first, next_), last, wait_now);
+  claimed_ahead_.for_each_in(std::max(first, next_), last, wait_now);
 }
 
 }  // namespace andyx::server

@@ -31,14 +31,14 @@ DueKey SubscriptionCore::Batch::due_key_of(Offset offset) const {
 // Passes over what waits here since a restart; but keys of it have to be read.
 Offset SubscriptionCore::next_fresh() const {
   Offset at = cursor_.answered().next_missing(next_);
-  if (!retries_.has_rare()) return at;
+  if (!retries_.has_rare() && claimed_ahead_.empty()) return at;
   const auto skip = [&](const auto& map) {
     const auto* entry = map.lower(at);
     if (entry == nullptr || entry->first > at) return false;
     at = cursor_.answered().next_missing(entry->last + 1);
     return true;
   };
-  while (skip(retries_.dead().round()) || skip(retries_.dead().waiting()) ||
+  while (skip(claimed_ahead_) || skip(retries_.dead().round()) || skip(retries_.dead().waiting()) ||
          (!keys_ && skip(retries_.later()))) {
   }
   return at;
@@ -50,10 +50,11 @@ std::uint64_t SubscriptionCore::unanswered() const {
   return messages;
 }
 
-// Returns whether an answer can make room in the window. After a restart, unread messages wait for
-// the fresh ones before them, so those must not wait for their answers.
+// Returns whether an answer can make room in the window. After a restart, due jobs wait for the
+// fresh ones before them, so those must not wait for their answers.
 bool SubscriptionCore::has_reachable_unanswered() const {
-  return unanswered() > (keys_ ? keys_->unread() : 0);
+  if (!has_queue_keys() || due_.matured().empty()) return unanswered() > 0;
+  return unanswered() > due_.matured().offsets() || due_.matured().lower(0)->first < next_fresh();
 }
 
 // How many fresh messages may be delivered. Were all unanswered ones answered in the worst order,
@@ -61,9 +62,10 @@ bool SubscriptionCore::has_reachable_unanswered() const {
 // comes. A deferred range is not answered as it is, so it counts as one message. If there are many,
 // the simpler bound of one new range for each unanswered message allows more.
 std::uint64_t SubscriptionCore::window() const {
-  const std::uint64_t open = unanswered();
-  const std::uint64_t free =
-      saturating_sub(limits::kMaxAnsweredRanges, cursor_.answered().range_count());
+  // The additional due jobs of a queue need room in the stored state too.
+  const std::uint64_t open =
+      unanswered() + (saturating_sub(due_.matured().offsets(), limits::kMaxMatured) / 2);
+  const std::uint64_t free = saturating_sub(limits_.gaps, cursor_.answered().range_count());
   const std::uint64_t deferred = keys_ ? keys_->deferred().ranges().size() : 0;
   const std::uint64_t room = std::max(free, saturating_sub(2 * free, deferred));
   if (room > open) return room - open;
@@ -132,7 +134,7 @@ bool SubscriptionCore::may_fetch_fresh() const {
   if (const auto deferred = next_deferred()) return may_restore(*deferred);
   if (next_fresh() >= committed_ || in_order_blocked()) return false;
   if (window() < 2 && has_reachable_unanswered()) return false;  // passing one needs a range
-  if (look_ahead_full() || (keys_ && keys_->first_unread() < next_fresh())) return false;
+  if (look_ahead_full() || (keys_ && keys_->unread() > 0)) return false;
   return !resilient() || (retries_.waiting().empty() && !redelivery_.pending);
 }
 
@@ -150,19 +152,21 @@ std::optional<Offset> SubscriptionCore::next_redelivery() const {
 }
 
 bool SubscriptionCore::share_is_due(Offset redelivery, bool fresh) const {
-  if (!fresh || redelivery_owed_ >= kFreshPerRedelivery || has_exclusive_keys()) return true;
+  if (!fresh || redelivery_owed_ >= kFreshPerRedelivery || has_queue_keys()) return true;
   // It was first, and had to wait for others of its key.
   return keys_ &&
          (keys_->parked().contains(redelivery) || keys_->taken_back().contains(redelivery));
 }
 
-std::optional<SubscriptionCore::Want> SubscriptionCore::next_want() {
+std::optional<SubscriptionCore::Want> SubscriptionCore::next_want(Now now) {
+  if (roster_.is_waiting()) return std::nullopt;
   if (keys_) {
     keys_->finish_released();
-    if (look_ahead_full() || window() < 2) defer_backlog();
+    if (look_ahead_full() || window() < 2) defer(keys_->take_backlog());
   }
   if (auto suspect = next_suspect()) return suspect;
   if (streams_.able() == 0) return std::nullopt;
+  if (has_queue_keys() && look_ahead_full() && now.steady_us != 0) defer_busy_keys(now);
   catches_up_ = next_to_catch_up().has_value();
   const bool fresh = may_fetch_fresh();
   const auto redelivery = next_redelivery();
@@ -187,6 +191,11 @@ SubscriptionCore::Run SubscriptionCore::run_at(const Want& want) const {
       run = {.last = known->last, .failures = known->value.count};
     else
       run.last = known->first - 1;
+  }
+  if (const auto* lapsed = locks_.lapsed().lower(want.from)) {
+    const bool is_lapsed = lapsed->first <= want.from;
+    run.last = std::min(run.last, is_lapsed ? lapsed->last : lapsed->first - 1);
+    run.has_timed_out = is_lapsed && lapsed->value.timeouts > 0;
   }
   if (want.redelivery) {
     const auto* waiting = retries_.waiting().lower(want.from);
@@ -222,8 +231,8 @@ SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& ba
   if (resilient() && !retries_.waiting().empty() &&
       (!want.redelivery || want.from != next_in_order()))
     return {};
-  if (want.redelivery && has_exclusive_keys())
-    take_waiting_exclusive(want.from, take);
+  if (want.redelivery && has_queue_keys())
+    take_waiting_jobs(want.from, take);
   else if (want.redelivery)
     keys_ ? take_waiting_keyed(want.from, take) : take_waiting(want.from, take);
   else if (next_deferred())
@@ -296,6 +305,8 @@ void SubscriptionCore::take_fresh_for(Stream& stream, std::uint64_t quota, Offse
     Offset last = std::min(end - 1, next_ + allowed - 1);
     if (const auto known = cursor_.answered().next_range(next_))
       last = std::min(last, known->first - 1);
+    if (const auto* claimed = claimed_ahead_.lower(next_))
+      last = std::min(last, claimed->first - 1);
     if (retries_.has_rare()) {
       last = std::min(last, retries_.dead().next(next_) - 1);
       if (const auto* later = retries_.later().lower(next_))
@@ -357,9 +368,7 @@ void SubscriptionCore::take_waiting(Offset from, Take& take) {
 // Puts first..last in flight, in pieces of equal history, until the take is full; or among the dead
 // what was delivered too often. Returns the offset behind what was put.
 Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& take) {
-  const TimeUs deadline_us = stream.ack_timeout_us == 0
-                                 ? 0
-                                 : take.now.steady_us + static_cast<TimeUs>(stream.ack_timeout_us);
+  const TimeUs deadline_us = stream.deadline_us(take.now.steady_us);
   Offset at = first;
   while (at <= last && !take.full()) {
     const auto* known = cursor_.history().lower(at);

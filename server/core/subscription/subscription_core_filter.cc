@@ -56,6 +56,12 @@ Offset SubscriptionCore::filter_fresh(const Batch& batch, OffsetRange range, Lef
   for (Offset at = cursor_.answered().next_missing(range.first); at <= range.last;) {
     if (at > range.first && window() <= 2) return at;
     Offset last = batch.delayed ? at : range.last;
+    const auto* const claimed = claimed_ahead_.lower(at);
+    if (claimed != nullptr && claimed->first <= at) {
+      at = cursor_.answered().next_missing(claimed->last + 1);
+      continue;
+    }
+    if (claimed != nullptr) last = std::min(last, claimed->first - 1);
     if (const auto answered = cursor_.answered().next_range(at))
       last = std::min(last, answered->first - 1);
     // A dead letter stays unanswered until it is stored, so each one needs room in the window.

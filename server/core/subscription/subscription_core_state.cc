@@ -30,6 +30,7 @@ void SubscriptionCore::apply(const CursorChange& change) {
   if (retries_.has_rare() || change.dead_lettered > 0 || !change.dead_round.empty())
     retries_.edit_dead().restore(change.dead_lettered, change.dead_round);
   cursor_.apply(change, unfinished());
+  roster_.apply(change);
   next_ = cursor_.answered().floor();
 }
 
@@ -52,6 +53,7 @@ void SubscriptionCore::raise_floor(Offset floor) {
   if (floor == 0) return;
   note_removal(0, floor - 1);
   drop(0, floor - 1);
+  locks_.forget_lapsed({0, floor - 1});
   std::uint64_t expired = settle_matured(0, floor - 1);
   if (const Offset from = cursor_.answered().floor(); floor > from) {
     expired -= count_unpassed_cancelled(floor);
@@ -82,7 +84,10 @@ void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
   next_ = cursor_.answered().floor();
   raise_floor(log_start);
   next_ = cursor_.answered().floor();
+  if (key_mode_ != KeyOrder::Mode::kQueue) roster_ = {};
+  if (!injected(InjectedFault::kClaimsIgnored)) roster_.await_members(now.steady_us);
   cursor_.history().for_each([&](const RangeMap<Cursor::History>::Entry& entry) {
+    failed_end_ = entry.last + 1;
     const TimeUs left = entry.value.due_us == 0 ? 0 : entry.value.due_us - now.wall_us;
     if (left <= 0 || injected(InjectedFault::kBackoffForgotten)) return;
     constexpr auto kMost = static_cast<TimeUs>(limits::kMaxRedeliveryDelayMs) * 1'000;
@@ -106,12 +111,18 @@ void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
 
 std::optional<CursorChange> SubscriptionCore::take_change() {
   if (!cursor_.has_change()) return std::nullopt;
-  return cursor_.take_change(begin_change(), unfinished());
+  CursorChange change = cursor_.take_change(begin_change(), unfinished());
+  roster_.take_changes(change);
+  return change;
 }
 
 void SubscriptionCore::change_lost() { cursor_.touch_all(); }
 
-CursorChange SubscriptionCore::state() const { return cursor_.state(begin_change(), unfinished()); }
+CursorChange SubscriptionCore::state() const {
+  CursorChange whole = cursor_.state(begin_change(), unfinished());
+  roster_.add_members(whole);
+  return whole;
+}
 
 // Returns a change with the fields that the cursor does not know.
 CursorChange SubscriptionCore::begin_change() const {
@@ -129,16 +140,18 @@ void SubscriptionCore::set_policy(const DeliveryPolicy& policy) {
   streams_changed();
 }
 
-std::vector<StreamId> SubscriptionCore::end_outdated() {
+std::vector<StreamId> SubscriptionCore::end_outdated(Now now) {
   std::vector<StreamId> ended = streams_.find_outdated();
-  for (const StreamId id : ended) detach(id, {});
+  for (const StreamId id : ended) suspend(id, now);
   return ended;
 }
 
 void SubscriptionCore::change_type(protocol::SubscriptionType type, protocol::SubscriptionMode mode,
-                                   bool key_ordered, Now now) {
+                                   bool key_ordered, Now now, KeyOrder::Mode key_mode) {
+  while (const Stream* const suspended = streams_.first_suspended()) detach(suspended->id, now);
+  roster_ = {};
   assert(streams_.empty());
-  SubscriptionCore changed(id_, type, mode, key_ordered, key_look_ahead_, key_mode_);
+  SubscriptionCore changed(id_, type, mode, key_ordered, limits_, key_mode);
   changed.due_.set_cancelled(due_.cancelled());
   changed.apply(state());
   changed.open(log_start_, committed_, now);
@@ -190,6 +203,10 @@ Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
   std::vector<StreamId> ended = streams_.clear();
   fresh_.pending = redelivery_.pending = false;
   locks_.clear();
+  roster_ = {};
+  claimed_ahead_.clear();
+  uncommitted_.clear();
+  failed_end_ = 0;
   retries_.clear();
   if (keys_) keys_->clear();
   due_.rewind(0, {});

@@ -11,21 +11,35 @@
 namespace andyx::server {
 
 Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
-                                                            const StreamOptions& options, Now now) {
-  ANDYX_TRY(streams_.check(options));
+                                                            const StreamOptions& options, Now now,
+                                                            std::span<const Claim> claims) {
+  StreamOptions granted = options;
+  granted.pipelined =
+      options.pipelined && resilient() && type_ != protocol::SubscriptionType::shared;
+  granted.worker = options.worker && key_mode_ == KeyOrder::Mode::kQueue;
+  const bool has_timeout =
+      options.ack_timeout_us > 0 || (options.inherit && policy_.ack_timeout_ms > 0);
+  if (key_mode_ != KeyOrder::Mode::kQueue || !(granted.worker || has_timeout) ||
+      !roster_.has_room_for(options.session))
+    granted.session = 0;
+  ANDYX_TRY(streams_.check(granted));
   detach(stream, now);
-  Attached attached;
+  Attached attached{.pipelined = granted.pipelined};
   // The only consumer opens again when its connection broke, which may not be known here yet.
   if (options.attach_epoch > streams_.attach_epoch() ||
       type_ != protocol::SubscriptionType::shared) {
     for (const Stream& older : streams_)
-      if (!older.retired) attached.ended.push_back(older.id);
+      if (!older.retired && older.session == 0) attached.ended.push_back(older.id);
     for (const StreamId older : attached.ended) detach(older, now);
   }
-  StreamOptions granted = options;
-  granted.pipelined = attached.pipelined =
-      options.pipelined && resilient() && type_ != protocol::SubscriptionType::shared;
+  if (Stream* const former =
+          granted.session == 0 ? nullptr : streams_.find_session(granted.session)) {
+    attached.ended.push_back(former->id);
+    former->session = 0;  // The session stays in the roster, so that it can claim these jobs.
+    close(former->id, {}, now);
+  }
   Stream& added = streams_.add(stream, granted, policy_);
+  if (granted.session != 0) join_roster(added, claims, attached, now);
   attached.ack_timeout_us = added.ack_timeout_us;
   attached.max_unconfirmed_acks = added.ack_limit.acks;
   // Only the client knows when the application receives a message of a pipelined stream.
@@ -40,6 +54,11 @@ void SubscriptionCore::detach(StreamId stream, Now now) {
   Stream* found = streams_.find(stream);
   if (found == nullptr) return;
   give_back_all(*found, now);
+  free_leftovers(stream, LockTable::kAllOffsets);
+  if (found->session != 0) {
+    roster_.leave(found->session);
+    cursor_.touch();
+  }
   streams_.remove(stream);
   streams_changed();
 }
@@ -90,8 +109,11 @@ void SubscriptionCore::abandon(StreamId stream, Now now) {
   detach(stream, now);
 }
 
-bool SubscriptionCore::holds(StreamId stream, OffsetRange range) const {
-  return locks_.holds(stream, {std::max(range.first, oldest_unanswered()), range.last});
+bool SubscriptionCore::holds(StreamId stream, OffsetRange range, bool or_lapsed) const {
+  range.first = std::max(range.first, oldest_unanswered());
+  if (locks_.holds(stream, range)) return true;
+  return or_lapsed && locks_.held_last(stream, range) &&
+         retries_.dead().next(range.first) > range.last;
 }
 
 void SubscriptionCore::revoke(std::uint64_t attach_epoch) {
@@ -120,7 +142,7 @@ bool SubscriptionCore::attached(StreamId stream) const { return streams_.find(st
 
 // Who takes part in the order of keys.
 void SubscriptionCore::streams_changed() {
-  if (!keys_ || has_exclusive_keys()) return;
+  if (!keys_ || is_queue()) return;
   std::vector<StreamId> live;
   for (const Stream& stream : streams_)
     if (stream.live() && !stream.tests) live.push_back(stream.id);
@@ -134,6 +156,7 @@ void SubscriptionCore::give_back_all(Stream& stream, Now now) {
   if (stream.held > 0) {
     retries_.edit_suspects().consumer_ended();
     for (const auto& held : locks_.held_by(stream.id)) {
+      if (is_queue()) locks_.add_lapse({held.first, held.last}, {});
       for (Offset at = held.first; at <= held.last;)
         at = give_back_at_end({at, held.last}, held.value.delivered_us, now) + 1;
     }

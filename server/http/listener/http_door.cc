@@ -29,7 +29,8 @@ class HttpEvents final : public SessionEvents {
   HttpEvents(HttpDoor& door, std::uint64_t connection) : door_(door), connection_(connection) {}
 
   void deliver(std::uint32_t, Outgoing) override {}
-  void taken_back(std::uint32_t, std::span<const protocol::OffsetRange>) override {}
+  void withdrawn(std::uint32_t, Withdrawal /*why*/,
+                 std::span<const protocol::OffsetRange>) override {}
   void stream_ended(std::uint32_t, const Error&) override {}
   void assigned(SubscriptionId, std::uint64_t, std::span<const PartitionGrant>) override {}
   void detached(SubscriptionId, std::uint64_t, const Error&) override {}

@@ -50,7 +50,8 @@ class KafkaSessionEvents final : public SessionEvents {
   KafkaSessionEvents(KafkaDoor& door, std::uint64_t id) : door_(door), id_(id) {}
 
   void deliver(std::uint32_t, Outgoing) override {}
-  void taken_back(std::uint32_t, std::span<const protocol::OffsetRange>) override {}
+  void withdrawn(std::uint32_t, Withdrawal /*why*/,
+                 std::span<const protocol::OffsetRange>) override {}
   void stream_ended(std::uint32_t, const Error&) override {}
   void assigned(SubscriptionId, std::uint64_t, std::span<const PartitionGrant>) override {}
   void detached(SubscriptionId, std::uint64_t, const Error&) override {}
@@ -426,7 +427,7 @@ void KafkaConnection::check_idle(std::uint64_t now_ms, std::uint32_t) {
   if (!in_flight_.empty() || (paused_ && connection_.queued_bytes() == 0)) busy_ms_ = now_ms;
   const std::uint64_t idle_ms = now_ms - std::max(connection_.last_received_ms(), busy_ms_);
   wake_stalled_client(idle_ms);
-  if (idle_ms > config.kafka.idle_timeout_ms)
+  if (idle_ms > config.kafka.idle_timeout_ms && now_ms > session_.busy_until_ms())
     close({ErrorCode::kIdleTimeout,
            "the connection was idle for longer than --kafka-idle-timeout-ms"});
 }

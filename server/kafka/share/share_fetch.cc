@@ -11,9 +11,11 @@
 
 #include <fmt/format.h>
 
+#include "server/api/busy_groups.h"
 #include "server/base/log.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/core/batch/views.h"
+#include "server/kafka/broker_departures.h"
 #include "server/kafka/data/requested_topic.h"
 #include "server/kafka/groups/group_exchange.h"
 #include "server/kafka/share/handlers.h"
@@ -34,6 +36,7 @@ constexpr std::size_t kMaxShareConversionOnLoop = 64 * limits::kKiB;
 // A partition that is no longer fetched is kept this much longer than its locks, which may have
 // been taken at the end of a long wait.
 constexpr std::uint64_t kForgottenPartitionMarginMs = 120'000;
+constexpr std::uint64_t kBusyGroupWaitMs = 10;
 
 std::unexpected<AdminError> invalid_share_request(std::string message) {
   return admin_error(wire::ErrorCode::kInvalidRequest, std::move(message));
@@ -171,7 +174,9 @@ class ShareCall {
 
   ExchangePtr exchange_;
   bool only_acknowledges_ = false;
+  bool renews_ = false;
   std::weak_ptr<ShareSession> share_session_;
+  BusyGroup group_;
   std::uint64_t max_wait_ms_ = 0;
   Parts parts_;
   std::size_t rotation_ = 0;
@@ -321,6 +326,7 @@ void ShareCall::run(ExchangePtr exchange, const Request& request, AcquisitionLim
   auto call = std::make_unique<ShareCall>();
   call->exchange_ = exchange;
   call->only_acknowledges_ = std::is_same_v<Request, wire::ShareAcknowledgeRequest>;
+  call->renews_ = request.is_renew_ack;
   const std::string_view group = request.group_id.value_or("");
   const auto admitted = admit_group<Action::kGroupConsume>(*exchange, group);
   if (!admitted) {
@@ -337,6 +343,11 @@ void ShareCall::run(ExchangePtr exchange, const Request& request, AcquisitionLim
   const bool closes = request.share_session_epoch == kClosingShareEpoch;
   const bool acquires = limits.max_messages > 0 && !closes;
   call->max_wait_ms_ = acquires ? static_cast<std::uint64_t>(std::max(max_wait_ms, 0)) : 0;
+  call->group_ = busy_group(exchange->name_space(), group);
+  // These clients fetch from one node at a time.
+  const bool is_serial = exchange->state<ClientSoftware>().is_librdkafka || !limits.whole_batches;
+  if (is_serial && is_busy_elsewhere(exchange->loop(), call->group_))
+    call->max_wait_ms_ = std::min(call->max_wait_ms_, kBusyGroupWaitMs);
   const auto streams = call->read(request, settings, acquires);
   if (!streams) {
     report_outcome(call->response_, streams);
@@ -393,8 +404,14 @@ void ShareCall::finish(std::unique_ptr<ShareCall> call, ShareFetchResult fetched
     }
     result.records = std::move(acquired.batches);
     session->usage().take_answer(call->added_[i]->topic, acquired.bytes);
+    if (const auto topic = session->loop().image().find_topic(call->added_[i]->topic))
+      report_busy(session->loop(), call->group_, *topic);
   }
   call->note_acquired(records);
+  // Closing the connection would release the locks.
+  if (records > 0 || call->renews_)
+    session->stay_busy(session->loop().net_loop().now_ms() +
+                       static_cast<std::uint64_t>(call->response_.acquisition_lock_timeout_ms));
   call->memory_ = std::move(fetched.memory);
   if (converted_bytes <= kMaxShareConversionOnLoop) return call->convert_and_respond();
   session->loop().off_loop([call = std::move(call)] { call->convert_and_respond(); });

@@ -60,7 +60,8 @@ class LineEvents final : public SessionEvents {
     for (const auto& range : messages.ranges)
       say(message_lines(messages.batches, range.first(), range.last()));
   }
-  void taken_back(std::uint32_t, std::span<const protocol::OffsetRange>) override {}
+  void withdrawn(std::uint32_t, Withdrawal /*why*/,
+                 std::span<const protocol::OffsetRange>) override {}
   void stream_ended(std::uint32_t, const Error& reason) override { say(error_line(reason)); }
   void assigned(SubscriptionId, std::uint64_t, std::span<const PartitionGrant>) override {}
   void detached(SubscriptionId, std::uint64_t, const Error& reason) override {

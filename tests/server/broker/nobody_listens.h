@@ -8,7 +8,8 @@ namespace andyx::server::test {
 class NobodyListens final : public SessionEvents {
  public:
   void deliver(std::uint32_t, Outgoing) override {}
-  void taken_back(std::uint32_t, std::span<const protocol::OffsetRange>) override {}
+  void withdrawn(std::uint32_t, Withdrawal /*why*/,
+                 std::span<const protocol::OffsetRange>) override {}
   void stream_ended(std::uint32_t, const Error&) override {}
   void assigned(SubscriptionId, std::uint64_t, std::span<const PartitionGrant>) override {}
   void detached(SubscriptionId, std::uint64_t, const Error&) override {}

@@ -117,8 +117,77 @@ func (rcv *StreamOpenReply) MutateMaxUnconfirmedAcks(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(16, n)
 }
 
+func (rcv *StreamOpenReply) TakesClaims() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StreamOpenReply) MutateTakesClaims(n bool) bool {
+	return rcv._tab.MutateBoolSlot(18, n)
+}
+
+func (rcv *StreamOpenReply) LostClaims(obj *OffsetRange, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 16
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *StreamOpenReply) LostClaimsLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *StreamOpenReply) FinishedClaims(obj *OffsetRange, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 16
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *StreamOpenReply) FinishedClaimsLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *StreamOpenReply) InvalidClaims(obj *OffsetRange, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 16
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *StreamOpenReply) InvalidClaimsLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func StreamOpenReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(7)
+	builder.StartObject(11)
 }
 func StreamOpenReplyAddFloor(builder *flatbuffers.Builder, floor uint64) {
 	builder.PrependUint64Slot(0, floor, 0)
@@ -140,6 +209,27 @@ func StreamOpenReplyAddDeadLetters(builder *flatbuffers.Builder, deadLetters boo
 }
 func StreamOpenReplyAddMaxUnconfirmedAcks(builder *flatbuffers.Builder, maxUnconfirmedAcks uint32) {
 	builder.PrependUint32Slot(6, maxUnconfirmedAcks, 0)
+}
+func StreamOpenReplyAddTakesClaims(builder *flatbuffers.Builder, takesClaims bool) {
+	builder.PrependBoolSlot(7, takesClaims, false)
+}
+func StreamOpenReplyAddLostClaims(builder *flatbuffers.Builder, lostClaims flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(8, flatbuffers.UOffsetT(lostClaims), 0)
+}
+func StreamOpenReplyStartLostClaimsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(16, numElems, 8)
+}
+func StreamOpenReplyAddFinishedClaims(builder *flatbuffers.Builder, finishedClaims flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(9, flatbuffers.UOffsetT(finishedClaims), 0)
+}
+func StreamOpenReplyStartFinishedClaimsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(16, numElems, 8)
+}
+func StreamOpenReplyAddInvalidClaims(builder *flatbuffers.Builder, invalidClaims flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(10, flatbuffers.UOffsetT(invalidClaims), 0)
+}
+func StreamOpenReplyStartInvalidClaimsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(16, numElems, 8)
 }
 func StreamOpenReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "protocol/base/limits.h"
+#include "server/core/base/queue_limits.h"
 
 namespace andyx::server {
 namespace {
@@ -108,6 +109,15 @@ TEST_CASE(
       largest.redeliveries.push_back({10 * i + 2, 10 * i + 2, 1, 1, 1});
     for (std::uint64_t i = 0; i < limits::kMaxMatured; ++i)
       largest.matured.push_back({10 * i + 3, 10 * i + 3});
+    largest.joined.resize(limits::kMaxConsumersPerSubscription);
+    for (std::size_t i = 0; i < std::min<std::size_t>(largest.redeliveries.size(), 1'000); ++i)
+      largest.redeliveries[i].dead_reason = std::to_string(i) + std::string(500, 'x');
+    CHECK(encode_cursor_record({&largest, 1}).size() <= limits::kMaxMessageBytes);
+    // In a queue, every two further due jobs take the room of one unanswered message.
+    for (std::uint64_t i = limits::kMaxMatured; i < QueueLimits{}.all_due; ++i) {
+      largest.matured.push_back({(10 * i) + 3, (10 * i) + 3});
+      if (i % 2 == 0 && !largest.redeliveries.empty()) largest.redeliveries.pop_back();
+    }
     CHECK(encode_cursor_record({&largest, 1}).size() <= limits::kMaxMessageBytes);
   }
 }

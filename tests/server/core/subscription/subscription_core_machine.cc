@@ -10,7 +10,8 @@ namespace andyx::server {
 Machine::Machine(const MachineOptions& options, std::uint64_t seed)
     : options_(options),
       random_(seed),
-      core_(kId, options.type, options.mode, options.key_ordered, options.key_look_ahead) {
+      core_(kId, options.type, options.mode, options.key_ordered,
+            {.look_ahead = options.key_look_ahead}) {
   append();
   const Offset start = pick(end());
   for (Offset o = 0; o < start; ++o) at(o).state = State::kAnswered;

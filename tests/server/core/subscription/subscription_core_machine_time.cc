@@ -124,7 +124,7 @@ void Machine::write_change(bool may_be_lost) {
 void Machine::crash() {
   ++crashes;
   core_ = SubscriptionCore(kId, options_.type, options_.mode, options_.key_ordered,
-                           options_.key_look_ahead);
+                           {.look_ahead = options_.key_look_ahead});
   for (const CursorChange& applied : changes_) core_.apply(applied);
   core_.open(log_start_, end(), now_);
   const std::size_t all = end();

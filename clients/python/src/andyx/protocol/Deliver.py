@@ -175,7 +175,55 @@ class Deliver(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-def DeliverStart(builder): builder.StartObject(9)
+    # Deliver
+    def Finished(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(22))
+        if o != 0:
+            x = self._tab.Vector(o)
+            x += flatbuffers.number_types.UOffsetTFlags.py_type(j) * 16
+            from andyx.protocol.OffsetRange import OffsetRange
+            obj = OffsetRange()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+    # Deliver
+    def FinishedLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(22))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # Deliver
+    def FinishedIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(22))
+        return o == 0
+
+    # Deliver
+    def Lost(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            x = self._tab.Vector(o)
+            x += flatbuffers.number_types.UOffsetTFlags.py_type(j) * 16
+            from andyx.protocol.OffsetRange import OffsetRange
+            obj = OffsetRange()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+    # Deliver
+    def LostLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # Deliver
+    def LostIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        return o == 0
+
+def DeliverStart(builder): builder.StartObject(11)
 def Start(builder):
     return DeliverStart(builder)
 def DeliverAddStream(builder, stream): builder.PrependUint32Slot(0, stream, 0)
@@ -220,6 +268,18 @@ def AddPaused(builder, paused):
 def DeliverAddResumed(builder, resumed): builder.PrependBoolSlot(8, resumed, 0)
 def AddResumed(builder, resumed):
     return DeliverAddResumed(builder, resumed)
+def DeliverAddFinished(builder, finished): builder.PrependUOffsetTRelativeSlot(9, flatbuffers.number_types.UOffsetTFlags.py_type(finished), 0)
+def AddFinished(builder, finished):
+    return DeliverAddFinished(builder, finished)
+def DeliverStartFinishedVector(builder, numElems): return builder.StartVector(16, numElems, 8)
+def StartFinishedVector(builder, numElems):
+    return DeliverStartFinishedVector(builder, numElems)
+def DeliverAddLost(builder, lost): builder.PrependUOffsetTRelativeSlot(10, flatbuffers.number_types.UOffsetTFlags.py_type(lost), 0)
+def AddLost(builder, lost):
+    return DeliverAddLost(builder, lost)
+def DeliverStartLostVector(builder, numElems): return builder.StartVector(16, numElems, 8)
+def StartLostVector(builder, numElems):
+    return DeliverStartLostVector(builder, numElems)
 def DeliverEnd(builder): return builder.EndObject()
 def End(builder):
     return DeliverEnd(builder)

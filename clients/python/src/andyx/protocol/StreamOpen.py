@@ -115,7 +115,45 @@ class StreamOpen(object):
             return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
         return 0
 
-def StreamOpenStart(builder): builder.StartObject(13)
+    # StreamOpen
+    def Session(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(30))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
+        return 0
+
+    # StreamOpen
+    def Worker(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(32))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # StreamOpen
+    def Claims(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(34))
+        if o != 0:
+            x = self._tab.Vector(o)
+            x += flatbuffers.number_types.UOffsetTFlags.py_type(j) * 16
+            from andyx.protocol.Claim import Claim
+            obj = Claim()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+    # StreamOpen
+    def ClaimsLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(34))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # StreamOpen
+    def ClaimsIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(34))
+        return o == 0
+
+def StreamOpenStart(builder): builder.StartObject(16)
 def Start(builder):
     return StreamOpenStart(builder)
 def StreamOpenAddTopicId(builder, topicId): builder.PrependUint32Slot(0, topicId, 0)
@@ -157,6 +195,18 @@ def AddAdaptive(builder, adaptive):
 def StreamOpenAddMaxUnconfirmedAcks(builder, maxUnconfirmedAcks): builder.PrependUint32Slot(12, maxUnconfirmedAcks, 0)
 def AddMaxUnconfirmedAcks(builder, maxUnconfirmedAcks):
     return StreamOpenAddMaxUnconfirmedAcks(builder, maxUnconfirmedAcks)
+def StreamOpenAddSession(builder, session): builder.PrependUint64Slot(13, session, 0)
+def AddSession(builder, session):
+    return StreamOpenAddSession(builder, session)
+def StreamOpenAddWorker(builder, worker): builder.PrependBoolSlot(14, worker, 0)
+def AddWorker(builder, worker):
+    return StreamOpenAddWorker(builder, worker)
+def StreamOpenAddClaims(builder, claims): builder.PrependUOffsetTRelativeSlot(15, flatbuffers.number_types.UOffsetTFlags.py_type(claims), 0)
+def AddClaims(builder, claims):
+    return StreamOpenAddClaims(builder, claims)
+def StreamOpenStartClaimsVector(builder, numElems): return builder.StartVector(16, numElems, 8)
+def StartClaimsVector(builder, numElems):
+    return StreamOpenStartClaimsVector(builder, numElems)
 def StreamOpenEnd(builder): return builder.EndObject()
 def End(builder):
     return StreamOpenEnd(builder)

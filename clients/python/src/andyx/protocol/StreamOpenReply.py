@@ -73,7 +73,86 @@ class StreamOpenReply(object):
             return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
         return 0
 
-def StreamOpenReplyStart(builder): builder.StartObject(7)
+    # StreamOpenReply
+    def TakesClaims(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(18))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # StreamOpenReply
+    def LostClaims(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(20))
+        if o != 0:
+            x = self._tab.Vector(o)
+            x += flatbuffers.number_types.UOffsetTFlags.py_type(j) * 16
+            from andyx.protocol.OffsetRange import OffsetRange
+            obj = OffsetRange()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+    # StreamOpenReply
+    def LostClaimsLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(20))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # StreamOpenReply
+    def LostClaimsIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(20))
+        return o == 0
+
+    # StreamOpenReply
+    def FinishedClaims(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(22))
+        if o != 0:
+            x = self._tab.Vector(o)
+            x += flatbuffers.number_types.UOffsetTFlags.py_type(j) * 16
+            from andyx.protocol.OffsetRange import OffsetRange
+            obj = OffsetRange()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+    # StreamOpenReply
+    def FinishedClaimsLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(22))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # StreamOpenReply
+    def FinishedClaimsIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(22))
+        return o == 0
+
+    # StreamOpenReply
+    def InvalidClaims(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            x = self._tab.Vector(o)
+            x += flatbuffers.number_types.UOffsetTFlags.py_type(j) * 16
+            from andyx.protocol.OffsetRange import OffsetRange
+            obj = OffsetRange()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+    # StreamOpenReply
+    def InvalidClaimsLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # StreamOpenReply
+    def InvalidClaimsIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        return o == 0
+
+def StreamOpenReplyStart(builder): builder.StartObject(11)
 def Start(builder):
     return StreamOpenReplyStart(builder)
 def StreamOpenReplyAddFloor(builder, floor): builder.PrependUint64Slot(0, floor, 0)
@@ -97,6 +176,27 @@ def AddDeadLetters(builder, deadLetters):
 def StreamOpenReplyAddMaxUnconfirmedAcks(builder, maxUnconfirmedAcks): builder.PrependUint32Slot(6, maxUnconfirmedAcks, 0)
 def AddMaxUnconfirmedAcks(builder, maxUnconfirmedAcks):
     return StreamOpenReplyAddMaxUnconfirmedAcks(builder, maxUnconfirmedAcks)
+def StreamOpenReplyAddTakesClaims(builder, takesClaims): builder.PrependBoolSlot(7, takesClaims, 0)
+def AddTakesClaims(builder, takesClaims):
+    return StreamOpenReplyAddTakesClaims(builder, takesClaims)
+def StreamOpenReplyAddLostClaims(builder, lostClaims): builder.PrependUOffsetTRelativeSlot(8, flatbuffers.number_types.UOffsetTFlags.py_type(lostClaims), 0)
+def AddLostClaims(builder, lostClaims):
+    return StreamOpenReplyAddLostClaims(builder, lostClaims)
+def StreamOpenReplyStartLostClaimsVector(builder, numElems): return builder.StartVector(16, numElems, 8)
+def StartLostClaimsVector(builder, numElems):
+    return StreamOpenReplyStartLostClaimsVector(builder, numElems)
+def StreamOpenReplyAddFinishedClaims(builder, finishedClaims): builder.PrependUOffsetTRelativeSlot(9, flatbuffers.number_types.UOffsetTFlags.py_type(finishedClaims), 0)
+def AddFinishedClaims(builder, finishedClaims):
+    return StreamOpenReplyAddFinishedClaims(builder, finishedClaims)
+def StreamOpenReplyStartFinishedClaimsVector(builder, numElems): return builder.StartVector(16, numElems, 8)
+def StartFinishedClaimsVector(builder, numElems):
+    return StreamOpenReplyStartFinishedClaimsVector(builder, numElems)
+def StreamOpenReplyAddInvalidClaims(builder, invalidClaims): builder.PrependUOffsetTRelativeSlot(10, flatbuffers.number_types.UOffsetTFlags.py_type(invalidClaims), 0)
+def AddInvalidClaims(builder, invalidClaims):
+    return StreamOpenReplyAddInvalidClaims(builder, invalidClaims)
+def StreamOpenReplyStartInvalidClaimsVector(builder, numElems): return builder.StartVector(16, numElems, 8)
+def StartInvalidClaimsVector(builder, numElems):
+    return StreamOpenReplyStartInvalidClaimsVector(builder, numElems)
 def StreamOpenReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return StreamOpenReplyEnd(builder)
