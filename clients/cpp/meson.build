@@ -30,6 +30,8 @@ clients_lib = static_library('andyx_clients',
     'src/dead_letters.cc',
     'src/groups.cc',
     'src/inner_client.cc',
+    'src/job_reports.cc',
+    'src/job_table.cc',
     'src/key_router.cc',
     'src/key_router_topics.cc',
     'src/keys.cc',
@@ -42,6 +44,7 @@ clients_lib = static_library('andyx_clients',
     'src/producer_impl.cc',
     'src/producer_place.cc',
     'src/receive_buffer.cc',
+    'src/receive_buffer_jobs.cc',
     'src/receive_buffer_prefetch.cc',
     'src/registry.cc',
     'src/scopes.cc',
@@ -51,6 +54,8 @@ clients_lib = static_library('andyx_clients',
     'src/taken_batches.cc',
     'src/transactions.cc',
     'src/users.cc',
+    'src/work.cc',
+    'src/worker.cc',
   ),
   include_directories: [root_inc, clients_inc],
   override_options: linked_as_a_whole,
@@ -93,6 +98,7 @@ install_headers(
     'include/andyx/transactions.h',
     'include/andyx/types.h',
     'include/andyx/users.h',
+    'include/andyx/work.h',
   ), subdir: 'andyx/andyx')
 install_headers(
   files(
@@ -114,3 +120,4 @@ import('pkgconfig').generate(
 
 example_producer = executable('andyx_example_producer', files('examples/producer.cc'), dependencies: clients_dep)
 example_consumer = executable('andyx_example_consumer', files('examples/consumer.cc'), dependencies: clients_dep)
+example_worker = executable('andyx_example_worker', files('examples/worker.cc'), dependencies: clients_dep)

@@ -8,7 +8,7 @@ namespace andyx::client {
 namespace {
 
 using Ranges = ReceiveBuffer::Ranges;
-using Outcome = ReceiveBuffer::AnswerOutcome;
+using AnswerOutcome = ReceiveBuffer::AnswerOutcome;
 
 ConsumerOptions key_ordered() {
   return {.type = SubscriptionType::kShared,
@@ -63,7 +63,7 @@ TEST_CASE("key order: a partition is on hold until the server confirms a request
   consumer.notifications = 0;
   for (auto& group : sent) {
     CHECK(consumer.take().empty());
-    consumer.buffer.answers_sent(0, std::move(group), Outcome::kConfirmed);
+    consumer.buffer.answers_sent(0, std::move(group), AnswerOutcome::kConfirmed);
   }
   CHECK(consumer.notifications == 1);
   CHECK(consumer.take() == Ranges{{5, 5}});

@@ -11,6 +11,7 @@ clients_test_sources = files(
   'fake_cluster.cc',
   'fake_server.cc',
   'held_ranges_test.cc',
+  'job_claims_test.cc',
   'key_order_test.cc',
   'keys_test.cc',
   'message_batch_test.cc',
@@ -26,11 +27,12 @@ clients_test_sources = files(
   'sealed_batch_test.cc',
   'send_window_test.cc',
   'taken_batches_test.cc',
+  'work_test.cc',
 )
 
 test('examples', find_program('with_server'),
-  args: [andyx_server, files('run_examples'), example_producer, example_consumer],
-  depends: [andyx_server, example_producer, example_consumer],
+  args: [andyx_server, files('run_examples'), example_producer, example_consumer, example_worker],
+  depends: [andyx_server, example_producer, example_consumer, example_worker],
   suite: 'integration', timeout: 120)
 if not sanitized  # who uses the installed library would need the sanitizer's flags
   test('installed', find_program('run_installed'),
@@ -41,6 +43,6 @@ endif
 
 # The C++ client in the suite that every client passes: clients/conformance/run.
 executable('conformance_driver',
-  files('conformance/driver.cc', 'conformance/formats.cc', 'conformance/values.cc'),
+  files('conformance/driver.cc', 'conformance/formats.cc', 'conformance/scripted_worker.cc', 'conformance/values.cc'),
   override_options: sim_options,  # Some requests have 16 MB of JSON.
   dependencies: [clients_dep, json])

@@ -36,7 +36,7 @@ inline bool redelivers(AnswerKind kind) {
 struct Verdict {
   AnswerKind kind = AnswerKind::kAcknowledge;
   std::uint32_t delay_ms = 0;          // of kUnacknowledge
-  std::string_view reason{};           // of kDeadLetter
+  std::string_view reason{};           // of kDeadLetter, or of a worker's kUnacknowledge
   std::shared_ptr<Outputs> outputs{};  // of kAcknowledge, for one message
 };
 

@@ -39,8 +39,13 @@ SubscriptionKind kind_of(const protocol::SubscribeReply& reply, const ConsumerOp
 }  // namespace
 
 Attachment::Attachment(ClientImpl& client, const ConsumerOptions& options, std::string topic,
-                       WatchedLinks& links, Owner& owner)
-    : client_(client), options_(options), topic_(std::move(topic)), links_(links), owner_(owner) {}
+                       WatchedLinks& links, Owner& owner, bool is_worker)
+    : client_(client),
+      options_(options),
+      topic_(std::move(topic)),
+      links_(links),
+      owner_(owner),
+      is_worker_(is_worker) {}
 
 void Attachment::begin() {
   retry_timer_ = client_.loop().timer();
@@ -67,22 +72,26 @@ void Attachment::attach() {
 
 // An older server would create a plain shared subscription instead of a queue.
 void Attachment::subscribe_if_supported() {
-  ask_supports_queues(client_, [this, keep = owner_.keep_alive(),
-                                attempt = attempt_](const Result<bool>& supported) {
-    if (attempt_ != attempt) return;
-    if (!supported) return failed(supported.error(), supported.error().retriable());
-    *supported ? subscribe() : failed(server_too_old("queues").error(), false);
-  });
+  ask_has_ability(
+      client_, is_worker_ ? kKnowsWorkers : kKnowsQueues,
+      [this, keep = owner_.keep_alive(), attempt = attempt_](const Result<bool>& supported) {
+        if (attempt_ != attempt) return;
+        if (!supported) return failed(supported.error(), supported.error().retriable());
+        if (*supported) return subscribe();
+        failed((is_worker_ ? workers_unsupported() : server_too_old("queues")).error(), false);
+      });
 }
 
 void Attachment::subscribe() {
   const bool queue = options_.type == SubscriptionType::kQueue;
-  auto fill = request(protocol::CreateSubscribe, topic_, options_.subscription,
-                      wire_type(options_.type), wire_mode(options_.type, options_.mode),
-                      start_of(options_.start), options_.create && !no_recreate_, name_, session_,
-                      options_.priority, options_.key_ordered, options_.take_over && !completed_,
-                      queue, !options_.type.is_set(), !options_.mode.is_set() && !queue,
-                      options_.delete_after_idle_ms);
+  // Together with `queue`, this adopts only the key ordering.
+  const bool adopts_type = !options_.type.is_set() || is_worker_;
+  auto fill =
+      request(protocol::CreateSubscribe, topic_, options_.subscription, wire_type(options_.type),
+              wire_mode(options_.type, options_.mode), start_of(options_.start),
+              options_.create && !no_recreate_, name_, session_, options_.priority,
+              options_.key_ordered, options_.take_over && !completed_, queue, adopts_type,
+              !options_.mode.is_set() && !queue, options_.delete_after_idle_ms);
   client_.cluster().call(coordinator_node_, std::move(fill), Cluster::Repeat::kYes,
                          [this, keep = owner_.keep_alive(), attempt = attempt_,
                           sent_ms = ReceiveBuffer::clock_ms()](const Reply& reply) {

@@ -39,7 +39,7 @@ class Attachment final : public AttachmentSink {
 
   // `links`: those of the consumer; all of them are shown that it lives.
   Attachment(ClientImpl& client, const ConsumerOptions& options, std::string topic,
-             WatchedLinks& links, Owner& owner);
+             WatchedLinks& links, Owner& owner, bool is_worker);
 
   void begin();
   // The coordinator is gone, or is another node now.
@@ -53,6 +53,7 @@ class Attachment final : public AttachmentSink {
 
   NodeLink* coordinator() const { return coordinator_; }  // null: not attached
   std::uint32_t subscription_id() const { return subscription_id_; }
+  std::uint64_t session() const { return session_; }
   std::uint32_t lease_ms() const { return session_timeout_ms_ / 2; }
   std::uint64_t attempt() const { return attempt_; }  // changes with each one
   bool is_overdue() const;                            // not complete within the time of a request
@@ -74,6 +75,7 @@ class Attachment final : public AttachmentSink {
   const std::string topic_;
   WatchedLinks& links_;
   Owner& owner_;
+  const bool is_worker_;
 
   std::uint64_t session_ = 0;
   std::string name_;

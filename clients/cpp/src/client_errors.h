@@ -62,6 +62,11 @@ inline std::unexpected<Error> keys_unsupported() {
               "Upgrade all nodes, and start or remove those that are offline.");
 }
 
+inline std::unexpected<Error> workers_unsupported() {
+  return fail(ErrorCode::kUnsupportedVersion, "the server does not support the call work",
+              "Upgrade all nodes of the cluster to version 0.7.0 or later, or use a consumer.");
+}
+
 // Reports a response that violates the protocol. `fault` completes "the server's response".
 inline std::unexpected<Error> invalid_response(const std::string& fault) {
   return fail(ErrorCode::kInternal, "the server's response " + fault,

@@ -44,10 +44,13 @@ class ClientImpl {
   Cluster& cluster() { return *cluster_; }
   RecentTopic& recent_topic() { return recent_topic_; }
   KeyRouter& key_router() { return *key_router_; }
+  bool is_closing() const { return closing_; }
   bool on_thread() const { return thread_id_ == net::current_thread(); }
   // In a child of fork(), nothing else may be used: even a mutex may be locked forever.
   bool inherited() const { return fork_guard_.inherited(); }
   void warn(const Warning& warning) const;  // on the client's thread
+  // The consumers of a client inside a server end with that node, so they could not claim a job.
+  bool claims_jobs() const { return claims_jobs_; }
   std::uint32_t next_stream() { return next_stream_++; }
 
   // False when the client is closed.
@@ -111,6 +114,7 @@ class ClientImpl {
   std::uint64_t next_part_ = 0;
   bool closed_ = false;  // its thread's
   std::uint32_t next_stream_ = 1;
+  bool claims_jobs_ = true;
   net::Thread thread_;
   net::ThreadId thread_id_{};  // written before the first task is posted
   std::atomic<bool> closing_{false};

@@ -18,6 +18,7 @@ constexpr std::uint32_t kReopenMs = 20;
 constexpr std::uint32_t kExpireEveryMs = 1'000;     // in case the application takes no messages
 constexpr std::uint32_t kRefusalsBeforeAttach = 3;  // of one partition, in a row
 constexpr std::size_t kMaxReasonBytes = 512;
+constexpr std::uint32_t kExtendJobsEveryMs = 1'000;
 
 Status check(const ConsumerOptions& options) {
   if (auto good = check_name(options.subscription, "subscription"); !good) return good;
@@ -44,7 +45,8 @@ Status check(const ConsumerOptions& options) {
   return {};
 }
 
-// Does not split a UTF-8 character.
+}  // namespace
+
 std::string_view truncated_reason(std::string_view reason) {
   if (reason.size() <= kMaxReasonBytes) return reason;
   std::size_t size = kMaxReasonBytes;
@@ -52,18 +54,16 @@ std::string_view truncated_reason(std::string_view reason) {
   return reason.substr(0, size);
 }
 
-}  // namespace
-
 // ---- Opening and ending ----
 
 ConsumerImpl::ConsumerImpl(std::shared_ptr<ClientImpl> client, ConsumerOptions options,
-                           std::string topic)
+                           std::string topic, std::optional<WorkerRole> worker)
     : client_(std::move(client)),
       options_(std::move(options)),
       topic_(std::move(topic)),
-      buffer_(options_, *this),
+      buffer_(options_, *this, worker),
       links_(*this),
-      attachment_(*client_, options_, topic_, links_, *this) {}
+      attachment_(*client_, options_, topic_, links_, *this, worker.has_value()) {}
 
 ConsumerImpl::~ConsumerImpl() {
   if (handler_thread_.joinable())
@@ -71,11 +71,13 @@ ConsumerImpl::~ConsumerImpl() {
 }
 
 Result<std::shared_ptr<ConsumerImpl>> ConsumerImpl::make(const std::shared_ptr<ClientImpl>& client,
-                                                         ConsumerOptions options) {
+                                                         ConsumerOptions options,
+                                                         std::optional<WorkerRole> worker) {
   if (auto good = check(options); !good) return std::unexpected(good.error());
   auto topic = TopicName::parse(options.topic);
   if (!topic) return std::unexpected(topic.error());
-  return std::shared_ptr<ConsumerImpl>(new ConsumerImpl(client, std::move(options), topic->path()));
+  return std::shared_ptr<ConsumerImpl>(
+      new ConsumerImpl(client, std::move(options), topic->path(), worker));
 }
 
 Result<std::shared_ptr<ConsumerImpl>> ConsumerImpl::open(const std::shared_ptr<ClientImpl>& client,
@@ -101,6 +103,16 @@ void ConsumerImpl::open(const std::shared_ptr<ClientImpl>& client, ConsumerOptio
                       });
 }
 
+Result<std::shared_ptr<ConsumerImpl>> ConsumerImpl::start_worker(
+    const std::shared_ptr<ClientImpl>& client, ConsumerOptions options, WorkerRole role,
+    std::function<void(Result<bool>)> done) {
+  auto made = make(client, std::move(options), role);
+  if (made)
+    client->begin<bool>([impl = *made](auto attached) { impl->begin(std::move(attached)); },
+                        std::move(done));
+  return made;
+}
+
 void ConsumerImpl::begin(std::move_only_function<void(Result<bool>)> done) {
   on_attached_ = std::move(done);
   reopen_timer_ = client_->loop().timer();
@@ -111,19 +123,27 @@ void ConsumerImpl::begin(std::move_only_function<void(Result<bool>)> done) {
   unreadable_timer_ = client_->loop().timer();
   unreadable_timer_->start(kCheckReadableMs, kCheckReadableMs, [this] { warn_if_unreadable(); });
   expiry_timer_ = client_->loop().timer();
-  expiry_timer_->start(kExpireEveryMs, kExpireEveryMs, [this] { buffer_.expire_received(); });
+  expiry_timer_->start(kExpireEveryMs, kExpireEveryMs, [this] {
+    buffer_.expire_received();
+    report_jobs();  // A summary may have become due.
+  });
+  job_timer_ = client_->loop().timer();
   client_->remember(shared_from_this());
   attachment_.begin();
 }
 
 void ConsumerImpl::check_complete() {
   if (complete_ || attachment_.coordinator() == nullptr) return;
-  for (const auto& [partition, epoch] : assignment_) {
-    const auto found = streams_.find(partition);
-    if (found == streams_.end() || !found->second->is_open() || found->second->epoch() != epoch)
-      return;
-  }
-  complete_ = true;
+  const auto is_open = [this](const auto& assigned_partition) {
+    const auto found = streams_.find(assigned_partition.first);
+    return found != streams_.end() && found->second->is_open() &&
+           found->second->serves(assigned_partition.second);
+  };
+  complete_ = std::ranges::all_of(assignment_, is_open);
+  // One partition that is offline must not keep a worker from starting.
+  if (!complete_ &&
+      !(on_attached_ && buffer_.is_worker() && std::ranges::any_of(assignment_, is_open)))
+    return;
   if (!on_attached_) {
     ++reconnects_;
     return;
@@ -135,14 +155,16 @@ void ConsumerImpl::check_complete() {
 // What the server and we know of the streams does not fit together.
 void ConsumerImpl::start_over(const Error& error, bool retriable) {
   if (ended_) return;
-  drop_streams();
+  drop_streams(retriable ? Claims::kKeep : Claims::kRelease);
   attachment_.start_over(error, retriable);
 }
 
-void ConsumerImpl::drop_streams() {
+void ConsumerImpl::drop_streams(Claims claims) {
   auto unseen = buffer_.take_unseen();
-  for (auto& [partition, stream] : std::exchange(streams_, {}))
-    stream->close(Answers::kKeep, std::move(unseen[partition]));
+  for (auto& [partition, stream] : std::exchange(streams_, {})) {
+    claims == Claims::kKeep ? stream->make_way(std::move(unseen[partition]))
+                            : stream->close(Answers::kKeep, std::move(unseen[partition]));
+  }
   assignment_.clear();
   refused_.clear();
   retries_.clear();
@@ -169,7 +191,9 @@ void ConsumerImpl::stop(const Error& reason) {
   deadline_timer_.reset();
   unreadable_timer_.reset();
   expiry_timer_.reset();
+  job_timer_.reset();
   buffer_.fail(reason);
+  if (buffer_.is_worker()) report_jobs();  // A client that is closing runs no further task.
   if (on_attached_) std::exchange(on_attached_, nullptr)(std::unexpected(reason));
   client_->forget(shared_from_this());
 }
@@ -271,10 +295,13 @@ ConsumerStats ConsumerImpl::stats() const {
 }
 
 void ConsumerImpl::work_due() {
-  client_->post([self = shared_from_this()] { self->do_work(); });
+  client_->post([self = shared_from_this()] {
+    if (self->do_work()) self->report_jobs();
+  });
 }
 
-void ConsumerImpl::do_work() {
+// Returns true if report_jobs() is due, which calls the application.
+bool ConsumerImpl::do_work() {
   const auto work = buffer_.take_work();
   if (work.gathers && !ended_)
     gather_timer_->start(ReceiveBuffer::kGatherMs, 0, [this] { buffer_.all_answers_due(); });
@@ -290,6 +317,7 @@ void ConsumerImpl::do_work() {
     if (const auto found = streams_.find(partition); found != streams_.end())
       found->second->grant_credit();
   }
+  return work.reports;
 }
 
 // The timeout can come from the subscription, so it is known only when a stream has opened.
@@ -304,6 +332,37 @@ void ConsumerImpl::watch_ack_timeouts() {
 void ConsumerImpl::check_deadlines() {
   if (const auto wait_ms = buffer_.check_deadlines(ReceiveBuffer::clock_ms()))
     deadline_timer_->start(*wait_ms, 0, [this] { check_deadlines(); });
+}
+
+// Extends the jobs of a worker, whatever its handlers do, and enforces their deadlines.
+void ConsumerImpl::supervise_jobs() {
+  const std::uint64_t now_ms = ReceiveBuffer::clock_ms();
+  const std::uint64_t check_in_ms = buffer_.check_runs(now_ms);
+  const std::uint32_t timeout_ms = buffer_.ack_timeout_ms();
+  const std::uint32_t every_ms =
+      timeout_ms == 0 ? kExtendJobsEveryMs
+                      : std::clamp(timeout_ms / kLooksPerAckTimeout, 1U, kExtendJobsEveryMs);
+  if (now_ms >= jobs_extended_ms_ + every_ms) {
+    jobs_extended_ms_ = now_ms;
+    for (const auto& [partition, stream] : streams_) stream->extend_jobs();
+  }
+  job_timer_->start(std::min(check_in_ms, jobs_extended_ms_ + every_ms - now_ms), 0,
+                    [this] { supervise_jobs(); });
+}
+
+void ConsumerImpl::report_jobs() {
+  const auto keep = shared_from_this();  // a callback may drop the consumer
+  JobReports::Due due = buffer_.take_reports();
+  for (Warning& warning : due.warnings) {
+    warning.topic = topic_;
+    client_->warn(warning);
+  }
+  for (const auto& run : due.cancelled) run->cancellation.request_stop();
+}
+
+void ConsumerImpl::post_warning(Warning warning) {
+  warning.topic = topic_;
+  client_->post([client = client_.get(), warning = std::move(warning)] { client->warn(warning); });
 }
 
 // Ack timeouts run from when the application got a message.
@@ -356,9 +415,9 @@ void ConsumerImpl::apply_assignment() {
     const auto found = assignment_.find(partition);
     if (found == assignment_.end()) {
       stream->retire();
-    } else if (stream->epoch() != found->second || stream->retiring()) {
+    } else if (!stream->serves(found->second) || stream->retiring()) {
       streams_.erase(partition);
-      stream->close(Answers::kKeep);
+      stream->make_way();
     }
   }
   if (!assignment_.empty() && assignment_.rbegin()->first >= routes_.size())
@@ -389,7 +448,7 @@ void ConsumerImpl::learn_partitions() {
 // something of that has changed.
 void ConsumerImpl::open_missing() {
   if (ended_ || attachment_.coordinator() == nullptr) return;
-  if (attachment_.is_overdue()) return stop(last_error_);
+  if (attachment_.is_overdue()) return buffer_.is_worker() ? end(last_error_) : stop(last_error_);
   buffer_.grow(routes_.size());  // Any refresh of the metadata can have added partitions.
   const auto now_ms = client_->loop().now_ms();
   std::uint64_t next_ms = ~0ull;
@@ -418,7 +477,14 @@ void ConsumerImpl::open_stream(std::uint32_t partition, std::uint64_t epoch, Nod
   auto& stream = streams_[partition];
   stream = std::make_shared<PartitionStream>(*client_, buffer_, *this, partition, epoch, link,
                                              routes_[partition].node());
-  stream->open(topic_id_, attachment_.subscription_id(), options_, attachment_.lease_ms());
+  const bool claims = buffer_.kind().type == SubscriptionType::kQueue && client_->claims_jobs();
+  stream->open(topic_id_, attachment_.subscription_id(), options_, attachment_.lease_ms(),
+               claims ? attachment_.session() : 0);
+}
+
+// A worker also detaches, so that its next attempt or a plain consumer can have the same name.
+void ConsumerImpl::stream_failed(const Error& error) {
+  buffer_.is_worker() ? end(error) : start_over(error, false);
 }
 
 void ConsumerImpl::stream_opened(std::uint32_t partition) {
@@ -426,6 +492,7 @@ void ConsumerImpl::stream_opened(std::uint32_t partition) {
   retries_.erase(partition);
   watch_ack_timeouts();
   check_deadlines();
+  if (buffer_.is_worker()) supervise_jobs();
   check_complete();
 }
 
@@ -434,7 +501,8 @@ void ConsumerImpl::stream_opened(std::uint32_t partition) {
 void ConsumerImpl::stream_refused(std::uint32_t partition, const Error& error) {
   const auto stream = streams_.extract(partition).mapped();
   // The next attachment will say what is ours.
-  if (attachment_.coordinator() == nullptr) return stream->end(Answers::kKeep);
+  if (attachment_.coordinator() == nullptr)
+    return stream->end(stream->takes_claims() ? Answers::kDrop : Answers::kKeep);
   // What was given speaks of the past: after a reset these messages come again.
   stream->end(Answers::kDrop);
   if (++refused_[partition] > kRefusalsBeforeAttach) return start_over(error, true);

@@ -23,6 +23,9 @@
 
 namespace andyx::client {
 
+// Returns as much of `reason` as the server stores, without splitting a UTF-8 character.
+std::string_view truncated_reason(std::string_view reason);
+
 class ConsumerImpl final : public Part,
                            public std::enable_shared_from_this<ConsumerImpl>,
                            public LinkUser,
@@ -35,6 +38,11 @@ class ConsumerImpl final : public Part,
   // The same without a handler and without waiting: `done` on the client's thread as a rule.
   using OnMade = std::function<void(Result<std::shared_ptr<ConsumerImpl>>)>;
   static void open(const std::shared_ptr<ClientImpl>& client, ConsumerOptions options, OnMade done);
+  // Starts the consumer of a worker, and returns it so that abandon() can interrupt the start.
+  // `done` is called when the first partition is open, unless this fails.
+  static Result<std::shared_ptr<ConsumerImpl>> start_worker(
+      const std::shared_ptr<ClientImpl>& client, ConsumerOptions options, WorkerRole role,
+      std::function<void(Result<bool>)> done);
   ~ConsumerImpl();
 
   Result<MessageBatch> poll(std::uint32_t timeout_ms);
@@ -52,6 +60,9 @@ class ConsumerImpl final : public Part,
     return client_->inherited() ? 0 : buffer_.ack_timeout_ms();
   }
   std::optional<Error> ended() const { return buffer_.ended(); }
+  ReceiveBuffer& buffer() { return buffer_; }  // A worker takes its jobs from it.
+  // Passes a warning about this topic to the application. Any thread.
+  void post_warning(Warning warning);
   void leave_to_others() { buffer_.leave_to_others(); }
   Status flush_answers();
   Status close();
@@ -66,9 +77,11 @@ class ConsumerImpl final : public Part,
     std::uint64_t not_before_ms = 0;
   };
 
-  ConsumerImpl(std::shared_ptr<ClientImpl> client, ConsumerOptions options, std::string topic);
+  ConsumerImpl(std::shared_ptr<ClientImpl> client, ConsumerOptions options, std::string topic,
+               std::optional<WorkerRole> worker);
   static Result<std::shared_ptr<ConsumerImpl>> make(const std::shared_ptr<ClientImpl>& client,
-                                                    ConsumerOptions options);
+                                                    ConsumerOptions options,
+                                                    std::optional<WorkerRole> worker = {});
   void handle_messages();
 
   // Everything from here on: the client's thread, but for what ReceiveBuffer calls.
@@ -85,11 +98,14 @@ class ConsumerImpl final : public Part,
   void open_missing();
   void open_stream(std::uint32_t partition, std::uint64_t epoch, NodeLink& link);
   void leave_streams();
-  void drop_streams();
-  void do_work();
+  enum class Claims { kKeep, kRelease };
+  void drop_streams(Claims claims = Claims::kRelease);
+  bool do_work();
   void watch_ack_timeouts();
   void extend_unseen();
   void check_deadlines();
+  void supervise_jobs();
+  void report_jobs();
 
   // Where their mains are.
   void refresh();
@@ -113,7 +129,7 @@ class ConsumerImpl final : public Part,
   void stream_opened(std::uint32_t partition) override;
   void stream_refused(std::uint32_t partition, const Error& error) override;
   void stream_lost(std::uint32_t partition, const Error& error) override;
-  void stream_failed(const Error& error) override { start_over(error, false); }
+  void stream_failed(const Error& error) override;
   void stream_retired(std::uint32_t partition) override { streams_.erase(partition); }
 
   const std::shared_ptr<ClientImpl> client_;
@@ -139,7 +155,8 @@ class ConsumerImpl final : public Part,
   std::atomic<std::uint64_t> reconnects_{0};
   std::atomic<bool> close_called_{false};
   std::unique_ptr<net::Loop::Timer> reopen_timer_, unseen_timer_, gather_timer_, deadline_timer_;
-  std::unique_ptr<net::Loop::Timer> unreadable_timer_, expiry_timer_;
+  std::unique_ptr<net::Loop::Timer> unreadable_timer_, expiry_timer_, job_timer_;
+  std::uint64_t jobs_extended_ms_ = 0;
   std::uint32_t unreadable_checks_ = 0;  // in a row
   net::Thread handler_thread_;
   std::mutex handler_thread_mutex_;  // several threads, and the handler, may close the consumer

@@ -46,6 +46,9 @@ struct InnerClient {
   using OnConsumer = std::function<void(Result<std::shared_ptr<Consumer>>)>;
   static void open(const Client& client, ConsumerOptions options, OnConsumer done);
 
+  // Returns what Worker::open() needs.
+  static const std::shared_ptr<ClientImpl>& impl(const Client& client) { return client.impl_; }
+
   // The calls of Keys, without blocking. They copy their arguments, and call `done` once, on the
   // client's thread as a rule. An absent key is not an error.
   using OnKeyReply = std::move_only_function<void(Result<KeyReply>)>;

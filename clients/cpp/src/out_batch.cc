@@ -31,6 +31,19 @@ Status ExpiringHeaders::assign(const OutMessage& message, const Cluster& cluster
   return {};
 }
 
+Result<OutMessage> with_absolute_delay(OutMessage message) {
+  if (message.deliver_at_us != 0)
+    return fail(ErrorCode::kBadArgument, "a message has both delay_ms and deliver_at_us",
+                "Set only one of them.");
+  if (message.delay_ms > limits::kMaxDeliverAheadMs) {
+    return option_out_of_range("delay_ms", message.delay_ms,
+                               "at most " + std::to_string(limits::kMaxDeliverAheadMs));
+  }
+  message.deliver_at_us =
+      net::wall_time_us() + static_cast<TimeUs>(std::exchange(message.delay_ms, 0)) * 1'000;
+  return message;
+}
+
 Warning ids_are_ignored(const std::string& topic) {
   return {.code = "message_id_ignored",
           .topic = topic,
@@ -47,6 +60,11 @@ Status MessageNeeds::check(const TopicMetadata& topic) const {
 }
 
 Status OutBatch::add(const OutMessage& message, const Cluster& cluster) {
+  if (message.delay_ms != 0) {
+    const Result<OutMessage> delayed = with_absolute_delay(message);
+    ANDYX_TRY(delayed);
+    return add(*delayed, cluster);
+  }
   ExpiringHeaders expiring;
   if (message.ttl_ms != 0) ANDYX_TRY(expiring.assign(message, cluster));
   const batch::RecordInput record{

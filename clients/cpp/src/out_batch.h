@@ -27,6 +27,10 @@ class ExpiringHeaders {
   std::vector<Header> headers_;
 };
 
+// Returns the message with its `delay_ms` converted to `deliver_at_us`. Fails if both are set, or
+// if the delay is too long.
+Result<OutMessage> with_absolute_delay(OutMessage message);
+
 Warning ids_are_ignored(const std::string& topic);
 
 // What a topic has to support to accept some messages.

@@ -24,6 +24,7 @@ struct Outputs {
   std::uint64_t number = 0;    // in the order of the consumer's calls
   bool is_awaited = false;     // A caller waits for the outcome, so flush_answers() omits it.
   bool changes_keys = false;   // A target has a key index.
+  bool dropped = false;        // The server did not write them in the first attempt.
   std::uint32_t attempts = 0;  // how often it was sent
   std::optional<Status> outcome;
 };

@@ -32,6 +32,15 @@ std::vector<OffsetRange> ranges_of(
   return ranges;
 }
 
+RejectedClaims rejected_claims(const protocol::StreamOpenReply& reply) {
+  const auto listed = [](const auto* vector) {
+    return vector == nullptr ? std::vector<OffsetRange>{} : ranges_of(*vector);
+  };
+  return {.lost = listed(reply.lost_claims()),
+          .finished = listed(reply.finished_claims()),
+          .invalid = listed(reply.invalid_claims())};
+}
+
 static_assert(std::to_underlying(kExpiredAnswer) ==
               std::to_underlying(protocol::AnswerKind::expired));
 
@@ -99,41 +108,61 @@ PartitionStream::PartitionStream(ClientImpl& client, ReceiveBuffer& buffer, Owne
 // ---- Opening and ending ----
 
 void PartitionStream::open(TopicId topic_id, std::uint32_t subscription_id,
-                           const ConsumerOptions& options, std::uint32_t lease_ms) {
+                           const ConsumerOptions& options, std::uint32_t lease_ms,
+                           std::uint64_t session) {
   link_.add_stream(id_, this);
   const auto credit = buffer_.credit();
   const bool inherit = true, pipelined = options.max_unconfirmed_acks > 0;
   const bool has_own_limit = options.max_unconfirmed_acks != limits::kDefaultUnconfirmedAcks;
-  link_.call(request(protocol::CreateStreamOpen, topic_id, partition_, subscription_id, epoch_, id_,
-                     credit.bytes, credit.messages, options.ack_timeout_ms, options.max_deliveries,
-                     inherit, pipelined, buffer_.is_adaptive(),
-                     has_own_limit ? options.max_unconfirmed_acks : 0U),
-             [self = shared_from_this(), timeout_ms = options.ack_timeout_ms,
-              lease_until_ms = ReceiveBuffer::clock_ms() + lease_ms](const Reply& reply) {
-               if (!self->ended_) self->opened(reply, timeout_ms, lease_until_ms);
-             });
+  std::vector<protocol::Claim> claims;
+  if (session != 0) {
+    for (const JobClaim& claim : buffer_.claims(partition_))
+      claims.emplace_back(claim.offset, claim.append_time_us);
+  }
+  link_.call(
+      [&](flatbuffers::FlatBufferBuilder& builder) {
+        return body_of(
+            protocol::Body::StreamOpen,
+            protocol::CreateStreamOpenDirect(
+                builder, topic_id, partition_, subscription_id, epoch_, id_, credit.bytes,
+                credit.messages, options.ack_timeout_ms, options.max_deliveries, inherit, pipelined,
+                buffer_.is_adaptive(), has_own_limit ? options.max_unconfirmed_acks : 0U, session,
+                buffer_.is_worker(), claims.empty() ? nullptr : &claims));
+      },
+      [self = shared_from_this(), timeout_ms = options.ack_timeout_ms,
+       sent_ms = ReceiveBuffer::clock_ms(), lease_ms](const Reply& reply) {
+        if (!self->ended_) self->opened(reply, timeout_ms, sent_ms, lease_ms);
+      });
 }
 
 void PartitionStream::opened(const Reply& reply, std::uint32_t own_timeout_ms,
-                             std::uint64_t lease_until_ms) {
+                             std::uint64_t sent_ms, std::uint32_t lease_ms) {
   const auto keep = owner_.keep_alive();
   if (!reply) {
     const auto& error = reply.error();
     report_if_paused(client_, buffer_, error);
-    return ended_by_server(error, error.code == ErrorCode::kUnknownPartition,
-                           error.retriable || error.code == ErrorCode::kConnectionLost);
+    // A new main may not know the partition yet, which is no reason to give up the claims.
+    const bool unknown = error.code == ErrorCode::kUnknownPartition;
+    return ended_by_server(error, unknown && !takes_claims(),
+                           unknown || error.retriable || error.code == ErrorCode::kConnectionLost);
   }
-  open_ = true;
   const auto* body = reply->frame->body_as_StreamOpenReply();
+  const bool claims_taken = body != nullptr && body->takes_claims();
+  if (buffer_.is_worker() && !claims_taken)  // an older node behind a proxy
+    return owner_.stream_failed(workers_unsupported().error());
+  open_ = true;
   gives_back_ = body != nullptr && body->gives_back();
   pipelined_ = body != nullptr && body->pipelined();
   const std::uint32_t timeout_ms = body == nullptr ? 0 : body->ack_timeout_ms();
-  buffer_.stream_opened(
-      partition_, {.pipelined = pipelined_,
-                   .dead_letters = body != nullptr && body->dead_letters(),
-                   .ack_timeout_ms = timeout_ms > 0 ? timeout_ms : own_timeout_ms,
-                   .max_unconfirmed_acks = body == nullptr ? 0 : body->max_unconfirmed_acks()});
-  buffer_.extend_stream_lease(partition_, lease_until_ms);
+  buffer_.stream_opened(partition_,
+                        {.pipelined = pipelined_,
+                         .dead_letters = body != nullptr && body->dead_letters(),
+                         .ack_timeout_ms = timeout_ms > 0 ? timeout_ms : own_timeout_ms,
+                         .max_unconfirmed_acks = body == nullptr ? 0 : body->max_unconfirmed_acks(),
+                         .takes_claims = claims_taken},
+                        claims_taken ? rejected_claims(*body) : RejectedClaims{});
+  buffer_.extend_stream_lease(partition_, sent_ms + lease_ms);
+  buffer_.locks_confirmed(partition_, sent_ms);
   owner_.stream_opened(partition_);
   retire_if_answered();
 }
@@ -176,10 +205,19 @@ void PartitionStream::close(Answers answers, std::vector<OffsetRange> unseen) {
   end(answers);
 }
 
-// The server redelivers everything that the stream holds, in the order of the keys.
+void PartitionStream::make_way(std::vector<OffsetRange> unseen) {
+  if (!takes_claims()) tell_closed(std::move(unseen));
+  end(Answers::kKeep);
+}
+
+// The server redelivers everything that the stream holds, in the order of the keys. The jobs are
+// claimed only if they cannot be later ones of a key.
 void PartitionStream::restart(const Error& reason) {
   const auto self = shared_from_this();
-  tell_closed({});
+  if (!takes_claims() || keeps_order()) {
+    tell_closed({});
+    buffer_.forget_claims(partition_);
+  }
   owner_.stream_lost(partition_, reason);
 }
 
@@ -207,6 +245,9 @@ void PartitionStream::deliver(std::uint32_t, const SharedBytes& frame,
                               const protocol::Deliver& body) {
   if (body.taken_back() != nullptr)
     return buffer_.taken_back(partition_, ranges_of(*body.taken_back()));
+  if (body.lost() != nullptr) return buffer_.locks_expired(partition_, ranges_of(*body.lost()));
+  if (body.finished() != nullptr)
+    return buffer_.finished_by_other(partition_, ranges_of(*body.finished()));
   if (body.paused() || body.resumed()) return buffer_.set_paused(partition_, body.paused());
   if (body.ranges() == nullptr || body.batches() == nullptr) return;
   ReceiveBuffer::Received received{.partition = partition_,
@@ -272,7 +313,7 @@ void PartitionStream::send_answers(std::size_t max_requests) {
 
 void PartitionStream::answered(std::uint64_t id, const Reply& reply) {
   if (!reply && reply.error().code == ErrorCode::kConnectionLost) return;  // link_down() follows
-  using Outcome = ReceiveBuffer::AnswerOutcome;
+  using enum ReceiveBuffer::AnswerOutcome;
   const auto keep = owner_.keep_alive();
   auto group = std::move(unconfirmed_.extract(id).mapped());
   if (!group.outputs) --plain_requests_;
@@ -281,7 +322,7 @@ void PartitionStream::answered(std::uint64_t id, const Reply& reply) {
     const bool warns = group.outputs && done != nullptr && done->outputs_dropped() &&
                        buffer_.note_dropped(*group.outputs);
     const Offset offset = group.ranges.front().first;
-    buffer_.answers_sent(partition_, std::move(group), Outcome::kConfirmed);
+    buffer_.answers_sent(partition_, std::move(group), kConfirmed);
     if (warns) {
       client_.warn(
           {.code = "outputs_dropped",
@@ -307,9 +348,10 @@ void PartitionStream::answered(std::uint64_t id, const Reply& reply) {
       client_.key_router().outputs_rejected(error);
       if (buffer_.outputs_rejected(partition_, group, error)) return restart(error);
     } else {
-      buffer_.answers_sent(partition_, std::move(group),
-                           again ? Outcome::kSendAgain : Outcome::kRefused);
+      buffer_.answers_sent(partition_, std::move(group), again ? kSendAgain : kRefused);
     }
+    if (error.code == ErrorCode::kStaleAttach && takes_claims())
+      return ended_by_server(error, true, false);
     if (lost) return owner_.stream_lost(partition_, error);
     if (again) {
       if (answer_timer_ == nullptr) answer_timer_ = client_.loop().timer();
@@ -320,7 +362,8 @@ void PartitionStream::answered(std::uint64_t id, const Reply& reply) {
   retire_if_answered();
 }
 
-void PartitionStream::answer_apart(AnswerKind kind, std::vector<OffsetRange> ranges) {
+void PartitionStream::answer_apart(AnswerKind kind, std::vector<OffsetRange> ranges,
+                                   const std::function<void(const Reply&)>& on_reply) {
   if (!open_) return;
   join_neighbours(ranges);
   for (std::span<const OffsetRange> left = ranges; !left.empty();) {
@@ -330,8 +373,19 @@ void PartitionStream::answer_apart(AnswerKind kind, std::vector<OffsetRange> ran
         [&](flatbuffers::FlatBufferBuilder& builder) {
           return answer_body(builder, id_, kind, part, 0);
         },
-        [](const Reply&) {});
+        on_reply);
   }
+}
+
+void PartitionStream::extend_jobs() {
+  if (!open_) return;
+  auto ranges = buffer_.jobs_to_extend(partition_);
+  if (ranges.empty()) return;
+  answer_apart(
+      AnswerKind::kExtend, std::move(ranges),
+      [self = shared_from_this(), sent_ms = ReceiveBuffer::clock_ms()](const Reply& reply) {
+        if (reply && !self->ended_) self->buffer_.locks_confirmed(self->partition_, sent_ms);
+      });
 }
 
 }  // namespace andyx::client

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -34,33 +35,42 @@ class PartitionStream final : public StreamSink,
   PartitionStream(ClientImpl& client, ReceiveBuffer& buffer, Owner& owner, std::uint32_t partition,
                   std::uint64_t epoch, NodeLink& link, NodeId node);
 
+  // With a `session` other than 0, the stream claims the partition's jobs.
   void open(TopicId topic_id, std::uint32_t subscription_id, const ConsumerOptions& options,
-            std::uint32_t lease_ms);
+            std::uint32_t lease_ms, std::uint64_t session);
   void grant_credit();
   // Sends queued answers until `max_requests` requests await their response.
   void send_answers(std::size_t max_requests = ReceiveBuffer::kUnconfirmedRequests);
   // Beside the answers of the application. Refused, the messages come again.
-  void answer_apart(AnswerKind kind, std::vector<OffsetRange> ranges);
+  void answer_apart(
+      AnswerKind kind, std::vector<OffsetRange> ranges,
+      const std::function<void(const Reply&)>& on_reply = [](const Reply&) {});
+  void extend_jobs();  // of a worker
   // The partition was taken away. Nothing more of it is handed out; what the application has is
   // answered on this stream, which ends then.
   void retire();
   void close(Answers answers, std::vector<OffsetRange> unseen = {});  // and tells the server
   void end(Answers answers);
+  // Ends the stream so that another one can replace it, which keeps the jobs that it claims.
+  void make_way(std::vector<OffsetRange> unseen = {});
 
   NodeLink& link() const { return link_; }
   NodeId node() const { return node_; }
-  std::uint64_t epoch() const { return epoch_; }
   bool is_open() const { return open_; }
+  bool takes_claims() const { return buffer_.takes_claims(partition_); }
+  // Returns true if the stream can be used while the partition has this epoch.
+  bool serves(std::uint64_t epoch) const { return epoch == epoch_ || (open_ && takes_claims()); }
   bool retiring() const { return retiring_; }
 
  private:
   void deliver(std::uint32_t stream, const SharedBytes& frame,
                const protocol::Deliver& body) override;
   void stream_closed(std::uint32_t stream, const Error& error) override;
-  void opened(const Reply& reply, std::uint32_t own_timeout_ms, std::uint64_t lease_until_ms);
+  void opened(const Reply& reply, std::uint32_t own_timeout_ms, std::uint64_t sent_ms,
+              std::uint32_t lease_ms);
   void answered(std::uint64_t id, const Reply& reply);
   void retire_if_answered();
-  bool keeps_order() const { return pipelined_ || buffer_.kind().key_ordered; }
+  bool keeps_order() const { return pipelined_ || buffer_.holds_keys_back(); }
   void restart(const Error& reason);
   void tell_closed(std::vector<OffsetRange> unseen);
   void ended_by_server(const Error& error, bool refused, bool retriable);

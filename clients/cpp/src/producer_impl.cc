@@ -181,6 +181,26 @@ void ProducerImpl::warn_if_ids_are_ignored() {
       [self = shared_from_this()] { self->client_->warn(ids_are_ignored(self->topic_)); });
 }
 
+void ProducerImpl::warn_if_unit_is_wrong(TimeUs deliver_at_us) {
+  constexpr TimeUs kYear2001Us = 978'307'200'000'000;
+  if (deliver_at_us >= kYear2001Us || warned_of_unit_.exchange(true)) return;
+  client_->post([self = shared_from_this(), deliver_at_us] {
+    self->client_->warn(
+        {.code = "deliver_at_in_past",
+         .topic = self->topic_,
+         .message = "deliver_at_us is " + std::to_string(deliver_at_us) +
+                    ", which is before the year 2001, so the message is not delayed; specify "
+                    "microseconds since 1970, or set delay_ms instead"});
+  });
+}
+
+Status ProducerImpl::send_with_delay(const OutMessage& message, SendCallback&& callback,
+                                     WhenFull when_full) {
+  const Result<OutMessage> delayed = with_absolute_delay(message);
+  ANDYX_TRY(delayed);
+  return send(*delayed, std::move(callback), when_full);
+}
+
 Status ProducerImpl::send_with_ttl(const OutMessage& message, SendCallback&& callback,
                                    WhenFull when_full) {
   ExpiringHeaders headers;

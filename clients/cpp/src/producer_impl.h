@@ -38,6 +38,10 @@ class ProducerImpl final : public Part,
     if (client_->inherited()) [[unlikely]]
       return ForkGuard::error();
     if (message.message_id) warn_if_ids_are_ignored();
+    if (message.deliver_at_us != 0) [[unlikely]]
+      warn_if_unit_is_wrong(message.deliver_at_us);
+    if (message.delay_ms != 0) [[unlikely]]
+      return send_with_delay(message, std::move(callback), when_full);
     if (message.ttl_ms != 0) [[unlikely]]
       return send_with_ttl(message, std::move(callback), when_full);
     return accumulator_.add(message, std::move(callback), when_full);
@@ -58,6 +62,8 @@ class ProducerImpl final : public Part,
                                                     ProducerOptions options);
   ProducerImpl(std::shared_ptr<ClientImpl> client, ProducerOptions options, std::string topic);
   void warn_if_ids_are_ignored();
+  void warn_if_unit_is_wrong(TimeUs deliver_at_us);
+  Status send_with_delay(const OutMessage& message, SendCallback&& callback, WhenFull when_full);
   Status send_with_ttl(const OutMessage& message, SendCallback&& callback, WhenFull when_full);
 
   // Everything from here on: the client's thread, but for what BatchAccumulator calls.
@@ -104,6 +110,7 @@ class ProducerImpl final : public Part,
   WatchedLinks links_;
   std::atomic<bool> ids_ignored_{false};  // the topic has no deduplication window
   std::atomic<bool> warned_of_ids_{false};
+  std::atomic<bool> warned_of_unit_{false};
   std::atomic<bool> close_called_{false};
 
   batch::ProducerStamp identity_;  // of partitions that begin; sequence 0

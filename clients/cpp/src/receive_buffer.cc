@@ -66,13 +66,18 @@ void ReceiveBuffer::add(Received received) {
   slot.waiting_credit += received.credit_messages;
   if (is_adaptive()) received.received_ms = clock_ms();
   HeldRanges answered;
-  for (const OffsetRange& range : received.ranges) {
-    for (const OffsetRange& copy : slot.in_hand.common(range)) slot.copies.add(copy);
-    for (const OffsetRange& copy : slot.answered.common(range)) answered.add(copy);
+  if (is_worker()) {
+    keep_redelivered_runs(received, answered);
+  } else {
+    for (const OffsetRange& range : received.ranges) {
+      for (const OffsetRange& copy : slot.in_hand.common(range)) slot.copies.add(copy);
+      for (const OffsetRange& copy : slot.answered.common(range)) answered.add(copy);
+    }
   }
   const std::uint32_t partition = received.partition;
   queue_.push_back(std::move(received));
   if (!answered.empty()) drop_unseen(partition, answered);
+  if (intake_stopped_) return_received(partition);
   report_pause(partition);
   changed_.notify_all();
   if (options_.on_received && is_available(slot)) options_.on_received();
@@ -125,18 +130,20 @@ Result<ReceiveBuffer::Received> ReceiveBuffer::take(std::uint32_t timeout_ms) {
     changed_.wait_for(lock, std::chrono::milliseconds(timeout_ms), [&] {
       first = first_unexpired();
       if (first == queue_.end() && is_adaptive()) resume();
-      return failed_ || first != queue_.end();
+      return failed_ || intake_stopped_ || first != queue_.end();
     });
   }
   idle_ = first == queue_.end();
   if (idle_) {
     if (failed_) return std::unexpected(*failed_);
+    if (is_adaptive()) idle_since_ms_ = clock_ms();
     return Received{};
   }
   auto& slot = slots_[first->partition];
   const bool singly = slot.terms.pipelined || kind_.type == SubscriptionType::kQueue;
   auto received = singly ? split_off(first) : remove_received(first);
-  received.progress = slot.taken.add(received.ranges, batches_close(slot));
+  if (!is_worker()) received.progress = slot.taken.add(received.ranges, batches_close(slot));
+  if (is_worker() || slot.terms.takes_claims) start_job(received);
   // A single message has now been passed on, so its batch is never empty.
   if (received.ranges.front().first != received.ranges.back().last)
     received.progress->controls() = {.paused = slot.paused,
@@ -191,9 +198,12 @@ void ReceiveBuffer::release_credit(std::uint32_t partition) {
 
 // The application doesn't get these, if it hasn't yet.
 void ReceiveBuffer::drop_unseen(std::uint32_t partition, const HeldRanges& gone) {
-  Slot& slot = slots_[partition];
-  slot.taken.skip(gone);
-  if (slot.waiting == 0) return;
+  slots_[partition].taken.skip(gone);
+  drop_prefetched(partition, gone);
+}
+
+void ReceiveBuffer::drop_prefetched(std::uint32_t partition, const HeldRanges& gone) {
+  if (slots_[partition].waiting == 0) return;
   std::erase_if(queue_, [&](Received& received) {
     if (received.partition != partition) return false;
     Ranges left;
@@ -238,6 +248,7 @@ void ReceiveBuffer::taken_back(std::uint32_t partition, const Ranges& ranges) {
     slot.held.remove(range);
     slot.copies.remove(range);
     slot.answered.remove(range);
+    slot.jobs.remove(range);
   }
   drop_unseen(partition, gone);
 }
@@ -333,7 +344,10 @@ void ReceiveBuffer::return_received(std::uint32_t partition) {
 // What the application has of an earlier delivery it may still answer.
 void ReceiveBuffer::give_back(std::uint32_t partition, OffsetRange range) {
   Slot& slot = slots_[partition];
-  for (const OffsetRange& unseen : slot.in_hand.others(range)) slot.given_back.add(unseen);
+  for (const OffsetRange& unseen : slot.in_hand.others(range)) {
+    if (!is_worker()) slot.given_back.add(unseen);  // A worker responds only for its runs.
+    slot.jobs.remove(unseen);
+  }
   slot.copies.remove(range);
   queue_answer({.kind = AnswerKind::kGiveBack}, partition, range);
   answers_due(partition);
@@ -432,7 +446,10 @@ void ReceiveBuffer::answer_ours(const Verdict& verdict, std::uint32_t partition,
   const AnswerKind kind = verdict.kind;
   auto& slot = slots_[partition];
   const auto add = [&](OffsetRange ours) {
-    if (kind != AnswerKind::kExtend) leave_hand(partition, ours);
+    if (kind != AnswerKind::kExtend) {
+      leave_hand(partition, ours);
+      slot.jobs.responded(kind, ours);
+    }
     const bool may_wait = (in_bulk_ || gathers_) && kind == AnswerKind::kAcknowledge &&
                           (slot.gathers || slot.answers.empty());
     queue_answer(verdict, partition, ours);
@@ -452,6 +469,7 @@ void ReceiveBuffer::answer_ours(const Verdict& verdict, std::uint32_t partition,
     late -= ours.count();
   }
   count_late(kind, late);
+  if (late > 0) note_late_ack(partition, kind, slot.given_back.common(range).front().first, late);
 }
 
 // It is answered: the application needs no copy of it.
@@ -505,10 +523,20 @@ Status ReceiveBuffer::acknowledge(std::uint32_t partition, Offset offset,
                                   const std::shared_ptr<Outputs>& outputs) {
   std::unique_lock lock(mutex_);
   if (partition >= slots_.size()) return came_too_late(1);
-  const auto has_room = [&] { return failed_ || output_bytes_ < kMaxUnconfirmedOutputBytes; };
+  const auto has_room = [&] { return has_room_for_outputs(); };
   if (!changed_.wait_for(lock, std::chrono::milliseconds(options_.answer_timeout_ms), has_room))
     return std::unexpected(unconfirmed_error(unconfirmed_));
   if (failed_) return std::unexpected(*failed_);
+  queue_outputs(partition, offset, outputs);
+  return {};
+}
+
+bool ReceiveBuffer::has_room_for_outputs() const {
+  return failed_ || output_bytes_ < kMaxUnconfirmedOutputBytes;
+}
+
+void ReceiveBuffer::queue_outputs(std::uint32_t partition, Offset offset,
+                                  const std::shared_ptr<Outputs>& outputs) {
   active_ = true;
   outputs->number = next_outputs_++;
   output_bytes_ += charge_of(*outputs);
@@ -516,7 +544,6 @@ Status ReceiveBuffer::acknowledge(std::uint32_t partition, Offset offset,
   const std::uint64_t before = unconfirmed_;
   answer_range({.outputs = outputs}, partition, {offset, offset});
   if (unconfirmed_ == before) outputs_came_late(outputs.get());
-  return {};
 }
 
 Status ReceiveBuffer::await(Outputs& outputs) {
@@ -540,9 +567,10 @@ void ReceiveBuffer::finish_outputs(Outputs* outputs, Status outcome) {
   }
 }
 
-bool ReceiveBuffer::note_dropped(const Outputs& outputs) {
+bool ReceiveBuffer::note_dropped(Outputs& outputs) {
   constexpr std::uint64_t kWarnEveryMs = 60'000;
   const std::lock_guard lock(mutex_);
+  outputs.dropped = outputs.attempts == 1;
   ++(outputs.attempts > 1 ? stats_.outputs_in_doubt : stats_.outputs_dropped);
   if (outputs.attempts > 1 || clock_ms() < next_drop_warning_ms_) return false;
   next_drop_warning_ms_ = clock_ms() + kWarnEveryMs;
@@ -563,6 +591,7 @@ bool ReceiveBuffer::outputs_rejected(std::uint32_t partition, const AnswerQueue:
   Slot& slot = slots_[partition];
   const bool drops_redelivery = !slot.answered.common(group.ranges.front()).empty();
   slot.answered.remove(group.ranges.front());
+  slot.jobs.confirmed(group.kind, group.ranges.front());
   if (!group.outputs->is_awaited && !rejection_) rejection_ = error;
   finish_outputs(group.outputs.get(), std::unexpected(error));
   settle(slot, group.given);
@@ -590,8 +619,14 @@ ReceiveBuffer::Work ReceiveBuffer::take_work() {
   return std::exchange(work_, {});
 }
 
+ReceiveBuffer::Credit ReceiveBuffer::credit() const {
+  std::lock_guard lock(mutex_);
+  return intake_stopped_ ? Credit{} : credit_;
+}
+
 ReceiveBuffer::Credit ReceiveBuffer::take_credit(std::uint32_t partition) {
   std::lock_guard lock(mutex_);
+  if (intake_stopped_) return {};
   return std::exchange(slots_[partition].credit, {});
 }
 
@@ -602,7 +637,7 @@ std::optional<AnswerQueue::Group> ReceiveBuffer::take_answers(std::uint32_t part
   while (!slot.gathers && !slot.answers.empty()) {
     if (window_full && (output_bytes_ == 0 || !slot.answers.has_outputs())) break;
     auto group = slot.answers.take(limits::kMaxRangesPerAnswer);
-    if (!is_for_unseen(group.kind)) drop_late(slot, group);
+    if (!is_for_unseen(group.kind)) drop_from_group(slot, group, slot.given_back);
     if (group.ranges.empty()) continue;
     group.kind = supported(group.kind, slot);
     if (redelivers(group.kind)) ++slot.redeliveries_sent;
@@ -614,13 +649,13 @@ std::optional<AnswerQueue::Group> ReceiveBuffer::take_answers(std::uint32_t part
 }
 
 // Answers to what went back meanwhile: the server knows that they are too late.
-void ReceiveBuffer::drop_late(Slot& slot, AnswerQueue::Group& group) {
-  if (slot.given_back.empty()) return;
+void ReceiveBuffer::drop_from_group(Slot& slot, AnswerQueue::Group& group, const HeldRanges& gone) {
+  if (gone.empty()) return;
   Ranges ours;
   std::uint64_t late = 0;
   for (const OffsetRange& range : group.ranges) {
     late += range.count();
-    for (const OffsetRange& other : slot.given_back.others(range)) {
+    for (const OffsetRange& other : gone.others(range)) {
       ours.push_back(other);
       late -= other.count();
     }
@@ -645,12 +680,16 @@ void ReceiveBuffer::answers_sent(std::uint32_t partition, AnswerQueue::Group gro
   } else if (outcome == AnswerOutcome::kRefused) {
     // Some of the messages are not ours to answer (any more).
     if (slot.answers.put_back_halves(group)) return;
+    slot.jobs.confirmed(group.kind, group.ranges.front());
+    note_late_ack(partition, group.kind, group.ranges.front().first, 1);
     refuse(slot, group.kind, group.given);
     outputs_came_late(group.outputs.get());
   } else {
     pause_reason_.clear();
+    for (const OffsetRange& range : group.ranges) slot.jobs.confirmed(group.kind, range);
     if (!is_for_unseen(group.kind)) {
-      if (!group.outputs) drop_late(slot, group);  // The server refuses late outputs itself.
+      if (!group.outputs)
+        drop_from_group(slot, group, slot.given_back);  // The server refuses late outputs itself.
       stats_.answers_confirmed += group.given;
     }
     finish_outputs(group.outputs.get(), {});
@@ -696,6 +735,7 @@ void ReceiveBuffer::drop_queued_answers(Slot& slot) {
 void ReceiveBuffer::drop_answers(std::uint32_t partition) {
   std::lock_guard lock(mutex_);
   drop_queued_answers(slots_[partition]);
+  void_jobs(partition, JobTable::kAll, "the partition is no longer assigned to this consumer");
 }
 
 void ReceiveBuffer::all_answers_due() {
@@ -712,9 +752,13 @@ void ReceiveBuffer::end_gathering() {
 
 // ---- The stream of a partition ----
 
-void ReceiveBuffer::stream_opened(std::uint32_t partition, const StreamTerms& terms) {
+void ReceiveBuffer::stream_opened(std::uint32_t partition, const StreamTerms& terms,
+                                  const RejectedClaims& rejected) {
   std::lock_guard lock(mutex_);
   Slot& slot = slots_[partition];
+  if (slot.terms.takes_claims)
+    reject_claims(partition,
+                  terms.takes_claims ? rejected : RejectedClaims{.lost = {JobTable::kAll}});
   slot.terms = terms;
   slot.pause_reported = false;
   slot.taken = TakenBatches(terms.ack_timeout_ms > 0);
@@ -743,12 +787,13 @@ void ReceiveBuffer::stream_ended(std::uint32_t partition, Unconfirmed unconfirme
   slot.lease_until_ms = 0;
   ++slot.generation;
   refuse(slot, kExpiredAnswer, slot.answers.remove(is_expiry));
+  const bool will_claim = keep && slot.terms.takes_claims;
   if (keeps_order(slot)) {
     discard_unread(slot);
-    refuse(slot, AnswerKind::kUnacknowledge, slot.answers.remove(redelivers));
+    if (!will_claim) refuse(slot, AnswerKind::kUnacknowledge, slot.answers.remove(redelivers));
   }
   for (auto& [id, group] : std::views::reverse(unconfirmed)) {
-    if (keep && settles(group.kind)) {
+    if ((keep && settles(group.kind)) || (will_claim && redelivers(group.kind))) {
       slot.answers.put_back(std::move(group));
     } else {
       refuse(slot, group.kind, group.given);  // the message is delivered again by itself
@@ -761,8 +806,10 @@ void ReceiveBuffer::stream_ended(std::uint32_t partition, Unconfirmed unconfirme
     slot.in_hand.clear();
     for (const OffsetRange& range : slot.postponed.ranges()) slot.given_back.add(range);
     slot.postponed.clear();
+    void_jobs(partition, JobTable::kAll, "the subscription was reset or changed");
   }
   slot.held.clear();
+  if (will_claim) keep_claimed_jobs(slot);
   slot.answered.clear();
   slot.copies.clear();
   slot.taken.clear();
@@ -774,6 +821,7 @@ void ReceiveBuffer::stream_ended(std::uint32_t partition, Unconfirmed unconfirme
 void ReceiveBuffer::fail(const Error& reason) {
   std::lock_guard lock(mutex_);
   failed_ = reason;
+  for (std::uint32_t i = 0; i < slots_.size(); ++i) void_jobs(i, JobTable::kAll, {});
   changed_.notify_all();
   if (options_.on_received) options_.on_received();
 }

@@ -9,6 +9,9 @@
 //
 // A pipelined stream is put on hold in the same way. In addition, it hands out a message only after
 // the previous one is answered, and only while the consumer holds its leases.
+//
+// If a queue's stream takes claims, the jobs that the application has received outlast it, together
+// with their requests for redelivery. A worker holds one job of a key, so it is never on hold.
 #pragma once
 
 #include <atomic>
@@ -25,6 +28,8 @@
 #include "clients/cpp/src/answer_queue.h"
 #include "clients/cpp/src/expiries.h"
 #include "clients/cpp/src/held_ranges.h"
+#include "clients/cpp/src/job_reports.h"
+#include "clients/cpp/src/job_table.h"
 #include "clients/cpp/src/split_delivery.h"
 #include "clients/cpp/src/taken_batches.h"
 #include "protocol/net/threads.h"
@@ -45,6 +50,17 @@ struct StreamTerms {
   bool dead_letters = true;  // The server supports AnswerKind::kDeadLetter.
   std::uint32_t ack_timeout_ms = 0;
   std::uint32_t max_unconfirmed_acks = 0;  // 0: the server is too old to specify it
+  bool takes_claims = false;
+};
+
+// The claims that a new stream does not hold, as in StreamOpenReply.
+struct RejectedClaims {
+  std::vector<OffsetRange> lost{}, finished{}, invalid{};
+};
+
+// What distinguishes the consumer of Client::work() from a plain one.
+struct WorkerRole {
+  std::uint32_t time_limit_ms = 0;
 };
 
 class ReceiveBuffer {
@@ -69,6 +85,7 @@ class ReceiveBuffer {
     std::shared_ptr<SplitDelivery> split{};
     std::uint64_t received_ms = 0;
     Expiries expiries{};
+    std::shared_ptr<JobRun> run{};  // replaces `progress` if a worker has taken it
   };
   struct Credit {
     std::uint64_t bytes = 0, messages = 0;
@@ -77,8 +94,11 @@ class ReceiveBuffer {
   using Ranges = std::vector<OffsetRange>;
   using RangesByPartition = std::vector<Ranges>;
 
-  ReceiveBuffer(const ConsumerOptions& options, Owner& owner)
-      : options_(options), owner_(owner), kind_{options.type, options.mode, options.key_ordered} {}
+  ReceiveBuffer(const ConsumerOptions& options, Owner& owner, std::optional<WorkerRole> worker = {})
+      : options_(options),
+        owner_(owner),
+        worker_(worker),
+        kind_{options.type, options.mode, options.key_ordered} {}
 
   static std::uint64_t clock_ms();  // for leases and deadlines
 
@@ -105,16 +125,28 @@ class ReceiveBuffer {
   // the others too, and they return to the buffer.
   void withdraw_unread(BatchProgress& progress, Received unread);
 
+  // ---- The threads of a worker ----
+  bool is_worker() const { return worker_.has_value(); }
+  // Queues what the server is to receive for a handler's result, which can be nothing. With
+  // outputs, it waits while too many are unconfirmed. Returns false if the handler has stopped
+  // because it was asked to, so that an error is not the job's fault.
+  bool end_run(const JobRun& run, Verdict verdict);
+  // Gives back all prefetched jobs and grants no more credit. take() then returns immediately.
+  void stop_intake();
+  void cancel_for_shutdown();
+
   // ---- The client's thread ----
   void grow(std::size_t partitions);
   void set_kind(const SubscriptionKind& kind);  // while there is no stream
   const SubscriptionKind& kind() const { return kind_; }
   // Returns true if the server is to adapt the prefetch, because the application has set no limit.
   bool is_adaptive() const {
-    return kind_.type == SubscriptionType::kQueue && options_.credit_messages == kDefaultCredit;
+    return kind_.type == SubscriptionType::kQueue &&
+           (is_worker() || options_.credit_messages == kDefaultCredit);
   }
-  Credit credit() const { return credit_; }  // of each partition
-  void fail(const Error& reason);            // callers are told
+  bool holds_keys_back() const { return kind_.key_ordered && !is_worker(); }
+  Credit credit() const;           // of each partition
+  void fail(const Error& reason);  // callers are told
 
   void add(Received received);
   // Stops or continues handing out the partition's messages. add() also ends a pause.
@@ -129,7 +161,8 @@ class ReceiveBuffer {
   bool all_answered(std::uint32_t partition) const;  // that was handed out of the present stream
   // What the application got and has not answered; `unseen`: of take_unseen().
   Ranges in_hand(std::uint32_t partition, const Ranges& unseen) const;
-  void stream_opened(std::uint32_t partition, const StreamTerms& terms);
+  void stream_opened(std::uint32_t partition, const StreamTerms& terms,
+                     const RejectedClaims& rejected = {});
   // `keep`: answers that are not confirmed are given again on the next stream.
   using Unconfirmed = std::map<std::uint64_t, AnswerQueue::Group>;  // in the order of sending
   void stream_ended(std::uint32_t partition, Unconfirmed unconfirmed, bool keep);
@@ -137,6 +170,7 @@ class ReceiveBuffer {
   // Partitions that have answers to send, or credit to grant.
   struct Work {
     std::vector<std::uint32_t> answers, credit;
+    bool reports = false;  // take_reports() is to follow
     bool gathers = false;  // acknowledgements: all_answers_due() is to follow after kGatherMs
   };
   static constexpr std::uint32_t kGatherMs = 10;
@@ -153,7 +187,7 @@ class ReceiveBuffer {
   bool outputs_rejected(std::uint32_t partition, const AnswerQueue::Group& group,
                         const Error& error);
   // Counts outputs that the server has dropped. Returns true if a warning is due.
-  bool note_dropped(const Outputs& outputs);
+  bool note_dropped(Outputs& outputs);
   // Notes that the server lacks replicas, for the error of flush_answers(). Returns true if a
   // warning is due, which is at most every 30 seconds.
   bool note_pause(const std::string& reason);
@@ -173,6 +207,20 @@ class ReceiveBuffer {
   // Fails the messages of pipelined streams whose ack timeout has passed, and gives back those of a
   // queue that have waited too long. Returns the time until the next call, if one is needed.
   std::optional<std::uint64_t> check_deadlines(std::uint64_t now_ms);
+
+  // Returns true if the partition's present or last stream has taken claims.
+  bool takes_claims(std::uint32_t partition) const;
+  std::vector<JobClaim> claims(std::uint32_t partition) const;
+  void forget_claims(std::uint32_t partition);  // The stream is closed, which releases its jobs.
+  void locks_expired(std::uint32_t partition, const Ranges& ranges);      // Deliver.lost
+  void finished_by_other(std::uint32_t partition, const Ranges& ranges);  // Deliver.finished
+  Ranges jobs_to_extend(std::uint32_t partition) const;
+  // Notes a response to an extension or a StreamOpen that was sent at this time.
+  void locks_confirmed(std::uint32_t partition, std::uint64_t sent_ms);
+  // Cancels a worker's handlers that have exceeded their time limit or may have lost their lock.
+  // Returns the time until the next call.
+  std::uint64_t check_runs(std::uint64_t now_ms);
+  JobReports::Due take_reports();
 
  private:
   static inline const std::uint64_t kDefaultCredit = ConsumerOptions{}.credit_messages;
@@ -205,6 +253,8 @@ class ReceiveBuffer {
     std::shared_ptr<std::atomic<bool>> paused = std::make_shared<std::atomic<bool>>(false);
     HeldRanges postponed;          // removed from a batch by a pause, and not handed out since
     std::uint64_t generation = 0;  // the number of streams that have ended
+    JobTable jobs;
+    std::uint64_t locks_confirmed_ms = 0;
   };
 
   bool shares() const {
@@ -215,7 +265,7 @@ class ReceiveBuffer {
     return options_.max_unconfirmed_acks == 0 && kind_.mode == SubscriptionMode::kResilient &&
            !shares();
   }
-  bool keeps_order(const Slot& slot) const { return kind_.key_ordered || slot.terms.pipelined; }
+  bool keeps_order(const Slot& slot) const { return holds_keys_back() || slot.terms.pipelined; }
   // The rest of one may be taken back while the application reads it.
   bool batches_close(const Slot& slot) const {
     return slot.terms.ack_timeout_ms > 0 || options_.handler || kind_.key_ordered;
@@ -253,9 +303,13 @@ class ReceiveBuffer {
   void return_received(std::uint32_t partition);
   void give_back_unseen(std::uint32_t partition);
   void drop_unseen(std::uint32_t partition, const HeldRanges& gone);
+  void drop_prefetched(std::uint32_t partition, const HeldRanges& gone);
   void drop_received(std::uint32_t partition);
   void release_emptied(const Received& received);
-  void drop_late(Slot& slot, AnswerQueue::Group& group);
+  void drop_from_group(Slot& slot, AnswerQueue::Group& group, const HeldRanges& gone);
+  bool has_room_for_outputs() const;
+  void queue_outputs(std::uint32_t partition, Offset offset,
+                     const std::shared_ptr<Outputs>& outputs);
   void settle(Slot& slot, std::uint64_t messages);
   void refuse(Slot& slot, AnswerKind kind, std::uint64_t messages);
   void finish_outputs(Outputs* outputs, Status outcome);
@@ -278,8 +332,21 @@ class ReceiveBuffer {
   void withdraw(BatchProgress& progress, Slot& slot, OffsetRange range);
   void postpone(BatchProgress& progress, Received unread);
 
+  // With the mutex, in receive_buffer_jobs.cc.
+  void reports_due();
+  void start_job(Received& received);
+  void keep_redelivered_runs(const Received& received, HeldRanges& kept);
+  void lose_jobs(std::uint32_t partition, const Ranges& ranges, std::string_view cause);
+  void cancel_finished(Slot& slot, OffsetRange range);
+  void void_jobs(std::uint32_t partition, OffsetRange range, std::string_view cause);
+  void keep_claimed_jobs(Slot& slot);
+  void reject_claims(std::uint32_t partition, const RejectedClaims& rejected);
+  void drop_queued(Slot& slot, AnswerQueue::Kinds kinds, const HeldRanges& gone);
+  void note_late_ack(std::uint32_t partition, AnswerKind kind, Offset first, std::uint64_t count);
+
   const ConsumerOptions& options_;
   Owner& owner_;
+  const std::optional<WorkerRole> worker_;
 
   mutable std::mutex mutex_;
   net::Condition changed_;
@@ -310,6 +377,10 @@ class ReceiveBuffer {
   bool dead_letter_refused_ = false;  // by an older server, since the last flush
   std::uint32_t last_turn_ = 0;       // the partition that pass_turn() chose last
   std::uint64_t attached_until_ms_ = 0;
+  std::uint64_t idle_since_ms_ = 0;  // when take() last returned nothing, in a queue
+  JobReports reports_;
+  bool intake_stopped_ = false;
+  bool cancelled_for_shutdown_ = false;
 };
 
 }  // namespace andyx::client

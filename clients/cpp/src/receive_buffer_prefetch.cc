@@ -11,6 +11,9 @@ namespace {
 
 // A queue's prefetched message goes to another worker after this long.
 constexpr std::uint64_t kMaxQueueWaitMs = 200;
+// A consumer that holds a job and has not polled for this long is no longer waiting for another
+// one.
+constexpr std::uint64_t kMaxIdleWithJobMs = 10'000;
 
 }  // namespace
 
@@ -135,6 +138,10 @@ void ReceiveBuffer::pass_turn(std::uint32_t partition) {
 // Returns the time until the queue must be checked again. An idle worker keeps its messages, or one
 // that sleeps between its polls would never get any.
 std::uint64_t ReceiveBuffer::give_back_stale(std::uint64_t now_ms) {
+  const auto holds_job = [](const Slot& slot) { return !slot.in_hand.empty(); };
+  if (idle_ && now_ms >= idle_since_ms_ + kMaxIdleWithJobMs &&
+      std::ranges::any_of(slots_, holds_job))
+    idle_ = false;
   while (!idle_ && !queue_.empty()) {
     const std::uint64_t due_ms = queue_.front().received_ms + kMaxQueueWaitMs;
     if (now_ms < due_ms) return due_ms - now_ms;

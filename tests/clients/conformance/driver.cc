@@ -14,6 +14,7 @@
 
 #include "protocol/batch/key_hash.h"
 #include "tests/clients/conformance/formats.h"
+#include "tests/clients/conformance/scripted_worker.h"
 #include "tests/clients/conformance/values.h"
 
 namespace andyx::test::conformance {
@@ -160,6 +161,11 @@ class Driver {
         {"acknowledge", &Driver::acknowledge},
         {"flush_answers", &Driver::flush_answers},
         {"assigned", &Driver::assigned},
+        {"work_start", &Driver::work_start},
+        {"work_status", &Driver::work_status},
+        {"work_finish", &Driver::work_finish},
+        {"work_stop", &Driver::work_stop},
+        {"work_wait", &Driver::work_wait},
         {"list_dead_letters", &Driver::list_dead_letters},
         {"redrive_dead_letters", &Driver::redrive_dead_letters},
         {"discard_dead_letters", &Driver::discard_dead_letters},
@@ -512,6 +518,22 @@ class Driver {
     return Json{{"partitions", now.second}};
   }
 
+  // ---- Workers ----
+
+  ScriptedWorker& worker(const Json& request) { return *workers_.at(text(request, "on")); }
+  Answer work_start(const Json& request) {
+    workers_[text(request, "as")] =
+        std::make_unique<ScriptedWorker>(clients_.at(text(request, "on")), request.at("options"));
+    return Json::object();
+  }
+  Answer work_status(const Json& request) { return worker(request).status(); }
+  Answer work_finish(const Json& request) { return done(worker(request).finish(request)); }
+  Answer work_stop(const Json& request) {
+    worker(request).stop();
+    return Json::object();
+  }
+  Answer work_wait(const Json& request) { return done(worker(request).wait()); }
+
   // ---- Dead letters ----
 
   DeadLetters dead_letters(const Json& request) {
@@ -630,6 +652,7 @@ class Driver {
   std::map<std::string, std::unique_ptr<Sender>> senders_;
   std::map<std::string, Receiver> receivers_;
   std::map<std::string, KeyWatch> watches_;
+  std::map<std::string, std::unique_ptr<ScriptedWorker>> workers_;
 };
 
 int run() {

@@ -98,6 +98,7 @@ Outgoing::Outgoing(const Json& message)
   take(message, "deliver_at_us", message_.deliver_at_us);
   take(message, "tombstone", is_tombstone_);
   take(message, "ttl_ms", message_.ttl_ms);
+  take(message, "delay_ms", message_.delay_ms);
   if (const auto partition = message.find("partition"); partition != message.end())
     message_.partition = partition->get<std::uint32_t>();
 }

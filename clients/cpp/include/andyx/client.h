@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@
 #include "andyx/producer.h"
 #include "andyx/transactions.h"
 #include "andyx/types.h"
+#include "andyx/work.h"
 
 namespace andyx::client {
 
@@ -111,6 +113,14 @@ class Client {
   Result<Producer> producer(ProducerOptions options);
   // Attaches to the subscription; creates it with `options.start` where it is missing.
   Result<Consumer> subscribe(ConsumerOptions options);
+  // Runs `handler` for each job of a queue, until `shutdown` is requested and all handlers have
+  // returned. It waits for the topic, extends running jobs, and keeps them through a failover.
+  // Failures and lost locks are reported to on_warning as "job_failed" and "lock_lost".
+  //
+  // It retries outages, and fails only if it cannot continue, or if the last acknowledgements are
+  // not confirmed (kTimedOut). A subscription of another type causes kSubscriptionConflict, and a
+  // cluster that has not been upgraded to 0.7.0 causes kUnsupportedVersion.
+  Status work(WorkOptions options, std::stop_token shutdown, JobHandler handler);
   Admin admin();
   Keys keys(std::string topic);
   DeadLetters dead_letters(std::string topic);  // `topic` is the source topic

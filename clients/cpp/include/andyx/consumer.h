@@ -2,6 +2,8 @@
 // messages wait here until poll() takes them or the handler gets them. Every message is answered:
 // acknowledged, skipped, or unacknowledged (delivered again). After a reconnect, what was not
 // confirmed may be delivered again: at least once.
+//
+// Threads that share a consumer do not keep the order of a key. For a queue, use Client::work().
 #pragma once
 
 #include <cstdint>

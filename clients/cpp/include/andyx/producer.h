@@ -93,6 +93,9 @@ struct OutMessage {
   // Subscriptions skip the message this long after it was sent, or after it was due if it is
   // delayed. This sets the header andyx-expires, and replaces one in `headers`. 0 means no limit.
   std::uint64_t ttl_ms = 0;
+  // The message is not delivered until this long after it was sent, which is at most 366 days. You
+  // cannot combine this with `deliver_at_us`.
+  std::uint64_t delay_ms = 0;
 };
 
 struct ProducerStats {
