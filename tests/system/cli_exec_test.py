@@ -134,3 +134,49 @@ def test_ctrl_c_returns_the_message_without_counting_a_failure(
     os.killpg(worker.pid, signal.SIGINT)
     assert finish(worker) == (0, "")
     assert finish(start_worker("cat", "--count", "1")) == (0, "job")
+
+
+def test_concurrency_runs_several_commands_but_no_more_than_count(
+    node: Node, topic: str, start_worker: StartWorker, tmp_path: Path
+) -> None:
+    node.cli("produce", topic, "--count", "5", "--template", "%i")
+    script = "touch job-$ANDYX_MESSAGE_OFFSET; until [ $(ls | grep -c job-) -ge 3 ]; do sleep 0.05; done"
+    assert finish(start_worker(script, "--type", "queue", "--concurrency", "4", "--count", "3")) == (0, "")
+    assert (len(list(tmp_path.glob("job-*"))), lag(node, topic)) == (3, 2)
+
+
+def test_concurrent_commands_keep_the_order_of_a_key(node: Node, topic: str, start_worker: StartWorker) -> None:
+    node.cli("produce", topic, "--key", "k", stdin="a\nb\nc\n")
+    script = "mkdir busy && cat && sleep 0.1 && rmdir busy"
+    options = ("--type", "queue", "--key-ordered", "--concurrency", "3", "--count", "3")
+    assert finish(start_worker(script, *options)) == (0, "abc")
+
+
+def test_the_command_of_a_cancelled_job_gets_sigterm(
+    node: Node, topic: str, start_worker: StartWorker, tmp_path: Path
+) -> None:
+    node.cli("produce", topic, "job")
+    worker = start_worker(f"trap 'echo terminated; exit 1' TERM; {WAIT_FOR_GO}", "--type", "queue", "--count", "1")
+    wait_for((tmp_path / "started").exists)
+    node.cli("subscription", "reset", topic, "work", "--to", "earliest", "--yes")
+    assert finish(worker) == (0, "terminated\n")
+
+
+def test_ctrl_c_returns_all_jobs_of_a_queue_without_counting_failures(
+    node: Node, topic: str, start_worker: StartWorker, tmp_path: Path
+) -> None:
+    node.cli("produce", topic, stdin="x\nx\n")
+    script = "touch job-$ANDYX_MESSAGE_OFFSET; exec sleep 600"
+    worker = start_worker(script, "--type", "queue", "--concurrency", "2", "--max-deliveries", "1")
+    wait_for(lambda: len(list(tmp_path.glob("job-*"))) == 2)
+    os.killpg(worker.pid, signal.SIGINT)
+    assert finish(worker) == (0, "")
+    assert finish(start_worker("cat", "--count", "2")) == (0, "xx")
+
+
+def test_a_worker_of_a_queue_has_the_same_exit_statuses(node: Node, topic: str, start_worker: StartWorker) -> None:
+    node.cli("produce", topic, "job")
+    assert finish(start_worker("./missing", "--type", "queue", "--max-deliveries", "1")) == (1, "")
+    assert finish(start_worker("false", "--count", "1", "--delay", "1ms")) == (5, "")
+    assert finish(start_worker("sleep 1.5; cat", "--idle-exit", "1s")) == (0, "job")
+    assert finish(start_worker("cat", "--count", "1", "--idle-exit", "100ms")) == (4, "")

@@ -40,6 +40,7 @@ struct Consume {
   std::optional<std::string> produce_to;  // the topic for the output of that command
   bool skip_empty_output = false;
   bool decode = false;
+  std::uint32_t concurrency = 1;  // of --exec in a queue
 };
 
 }  // namespace andyx::cli

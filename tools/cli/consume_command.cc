@@ -10,6 +10,8 @@
 #include "protocol/base/try.h"
 #include "protocol/net/loop.h"
 #include "tools/cli/consume_exec.h"
+#include "tools/cli/consume_idle.h"
+#include "tools/cli/consume_work.h"
 #include "tools/cli/message_printer.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/printed_messages.h"
@@ -218,19 +220,60 @@ Status check_output_topic(Session& session, const Consume& command) {
       "Create it with andyx-cli topic create " + session.short_name(*command.produce_to) + '.');
 }
 
+// The message of a consumer that runs one command at a time.
+class PolledMessage final : public HeldMessage {
+ public:
+  PolledMessage(client::Consumer& consumer, const client::Message& message,
+                const tools::StopSignal& stop)
+      : consumer_(consumer), message_(message), stop_(stop) {}
+
+  const client::Message& message() const override { return message_; }
+  void while_running() override {
+    if (stop_.stopped() && !std::exchange(reported_stop_, true)) report_waiting_for_command();
+    const std::uint32_t timeout_ms = consumer_.ack_timeout_ms();
+    if (timeout_ms == 0 || now_ms() - extended_ms_ < timeout_ms / 4) return;
+    extended_ms_ = now_ms();
+    consumer_.extend(message_);
+  }
+  bool is_interrupted() override { return stop_.stopped(); }
+  void acknowledge() override { consumer_.acknowledge(message_); }
+  Confirmation acknowledge(const client::Output& output) override {
+    Confirmation result;
+    const std::uint64_t dropped = consumer_.stats().outputs_dropped;
+    result.status = consumer_.acknowledge_and_wait(message_, {&output, 1}, &result.is_answered);
+    result.dropped = consumer_.stats().outputs_dropped != dropped;
+    return result;
+  }
+  bool retry(const std::string&, std::uint32_t delay_ms) override {
+    consumer_.unacknowledge(message_, delay_ms);
+    return true;
+  }
+  void give_back() override {
+    consumer_.answer(client::AnswerKind::kGiveBack, message_.partition,
+                     {message_.offset, message_.offset});
+  }
+
+ private:
+  client::Consumer& consumer_;
+  const client::Message& message_;
+  const tools::StopSignal& stop_;
+  std::uint64_t extended_ms_ = now_ms();
+  bool reported_stop_ = false;
+};
+
 class Consuming {
  public:
   Consuming(Session& session, client::Consumer& consumer, const Consume& command, bool queue,
             bool backoff)
-      : session_(session),
-        consumer_(consumer),
+      : consumer_(consumer),
         command_(command),
         queue_(queue),
         printer_(session, command),
         label_(printer_.label(command.topic)),
         decoder_(session.client.admin(), decoding_if(command.decode)),
-        output_(STDOUT_FILENO) {
-    if (command.exec) executor_.emplace(consumer, command, backoff, signal_);
+        output_(STDOUT_FILENO),
+        idle_(session, command, [&consumer] { return consumer.stats().reconnects; }) {
+    if (command.exec) executor_.emplace(session, command, backoff);
   }
 
   // Until --count, --idle-exit, a signal, or the reader of the output is gone.
@@ -241,24 +284,15 @@ class Consuming {
     while (outcome && flushed && printed_.waiting() > 0 && wait_for_reader()) continue;
     if (output_.closed() || !output_.is_pipe()) give_back_waiting();
     if (outcome && !flushed) return std::unexpected(flushed.error());
-    if (outcome && executor_ && executor_->has_failures() && !signal_.stopped()) {
-      std::fprintf(stderr,
-                   "andyx-cli: the command has not succeeded for every message. The others will be "
-                   "redelivered or have become dead letters; see andyx-cli dead list %s\n",
-                   session_.short_name(command_.topic).c_str());
+    if (outcome && executor_ && !signal_.stopped() && executor_->report_failures())
       return tools::kCommandFailed;
-    }
     return outcome;
   }
 
   // What a signal has left, on stderr.
   void tell_end() const {
     if (!signal_.stopped()) return;
-    if (executor_) {
-      std::fprintf(stderr, "andyx-cli: stopped; %s acknowledged\n",
-                   counted(executor_->succeeded(), "message").c_str());
-      return;
-    }
+    if (executor_) return executor_->report_stop();
     std::fprintf(stderr, "andyx-cli: stopped; %s printed, %llu %s\n",
                  counted(consumed_, "message").c_str(),
                  static_cast<unsigned long long>(printed_.taken()), answered_text());
@@ -275,11 +309,10 @@ class Consuming {
   std::size_t may_wait() const { return queue_ ? 1 : printed_.may_wait(); }
 
   Outcome consume() {
-    restart_idle();
+    idle_.restart();
     while (!enough() && !signal_.stopped() && !output_.closed()) {
-      const std::uint64_t left_ms = idle_limit_ms() - std::min(idle_limit_ms(), idle_ms());
       const std::uint64_t wait_ms =
-          printed_.waiting() > 0 ? 0 : std::min<std::uint64_t>(kPollMs, left_ms);
+          printed_.waiting() > 0 ? 0 : std::min<std::uint64_t>(kPollMs, idle_.left_ms());
       auto batch = consumer_.poll(static_cast<std::uint32_t>(wait_ms));
       if (!batch) return std::unexpected(batch.error());
       if (!batch->empty()) {
@@ -290,13 +323,8 @@ class Consuming {
       } else {
         output_.watch_reader({});
       }
-      if (enough() || idle_ms() < idle_limit_ms()) continue;
-      if (Status there = check_server(); !there) return std::unexpected(there.error());
-      if (idle_ms() < idle_limit_ms()) continue;
-      if (command_.count || command_.idle_exit_ms) note_if_paused();
-      if (command_.count) return give_up();
-      if (command_.idle_exit_ms) break;
-      restart_idle();
+      if (enough()) break;
+      if (const std::optional<Outcome> idled = idle_.check(consumed_)) return *idled;
     }
     return tools::kDone;
   }
@@ -325,26 +353,19 @@ class Consuming {
       if (Status written = hand_over(); !written) return written;
       if (signal_.stopped()) break;
     }
-    if (news) restart_idle();  // once: looking at the clock costs as much as reading a message
+    if (news) idle_.restart();  // once: looking at the clock costs as much as reading a message
     const Status read = batch.status();
     if (Status flushed = flush(); !flushed) return flushed;
     return read;
   }
 
-  // Passes the payload to the command, or the message as --print or --format would print it.
   Status execute(client::MessageBatch& batch) {
-    const bool formatted = command_.print || command_.format || session_.json();
     client::Message message;
     while (!enough() && !signal_.stopped() && !output_.closed() && batch.next(message)) {
-      ANDYX_TRY(decode(message));
-      std::string text;
-      if (formatted) printer_.append(text, label_, message, decoder_);
-      if (Status ran = executor_->run(message, decoder_.shown_key(),
-                                      formatted ? text : decoder_.printable(message).payload);
-          !ran)
-        return ran;
+      PolledMessage held(consumer_, message, signal_);
+      ANDYX_TRY(executor_->run(held));
       ++consumed_;
-      restart_idle();
+      idle_.restart();
       output_.watch_reader({});
     }
     return batch.status();
@@ -368,7 +389,7 @@ class Consuming {
       extend_waiting();
     });
     answer_taken();
-    last_message_ms_ += now_ms() - began_ms;  // that was no silence of the server
+    idle_.exclude(now_ms() - began_ms);
     return flushed;
   }
 
@@ -418,48 +439,12 @@ class Consuming {
       answer_taken();
       extend_waiting();
     }
-    last_message_ms_ += now_ms() - began_ms;  // that was no silence of the server
+    idle_.exclude(now_ms() - began_ms);
     return true;
   }
 
   bool enough() const { return command_.count && consumed_ >= *command_.count; }
 
-  std::uint64_t idle_ms() const { return now_ms() - last_message_ms_; }
-  std::uint64_t idle_limit_ms() const {
-    return command_.idle_exit_ms.value_or(session_.options.timeout_ms);
-  }
-  void restart_idle() { last_message_ms_ = now_ms(); }
-
-  // Silence counts only while the server is there. This asks it, which waits for a lost connection,
-  // at most --timeout; when there was one, the silence begins anew.
-  Status check_server() {
-    const auto alive = session_.client.admin().node_status();
-    if (!alive) return std::unexpected(alive.error());
-    const std::uint64_t reconnects = consumer_.stats().reconnects;
-    if (reconnects != reconnects_) restart_idle();
-    reconnects_ = reconnects;
-    return {};
-  }
-
-  void note_if_paused() const {
-    const auto info =
-        session_.client.admin().describe_subscription(command_.topic, command_.subscription);
-    if (!info || !info->paused) return;
-    print_note("subscription '" + command_.subscription +
-               "' is paused. To resume it, run: andyx-cli subscription resume " + command_.topic +
-               ' ' + command_.subscription);
-  }
-
-  tools::ExitStatus give_up() const {
-    std::fprintf(stderr,
-                 "andyx-cli: timed out after %llu ms without a message; received %llu of %llu\n",
-                 static_cast<unsigned long long>(idle_limit_ms()),
-                 static_cast<unsigned long long>(consumed_),
-                 static_cast<unsigned long long>(*command_.count));
-    return tools::kTimedOut;
-  }
-
-  Session& session_;
   client::Consumer& consumer_;
   const Consume& command_;
   const bool queue_;
@@ -467,15 +452,21 @@ class Consuming {
   const std::string label_;
   MessageDecoder decoder_;
   tools::Output output_;
+  IdleLimit idle_;
   tools::StopSignal signal_;
   std::optional<MessageExecutor> executor_;
   PrintedMessages printed_;
   std::size_t unflushed_ = 0;  // messages, of a pipe
   std::uint64_t consumed_ = 0;
-  std::uint64_t last_message_ms_ = 0;
   std::uint64_t extend_at_ms_ = 0;
-  std::uint64_t reconnects_ = 0;
 };
+
+// Options that contradict a queue are left to a plain consumer, which reports the conflict.
+bool wants_worker(const Consume& command, client::SubscriptionType type) {
+  using enum client::SubscriptionType;
+  return command.exec && type == kQueue && command.type != kUnique && command.type != kFailover &&
+         command.mode != client::SubscriptionMode::kResilient;
+}
 
 }  // namespace
 
@@ -508,9 +499,22 @@ Outcome run_command(Session& session, const Consume& command) {
   if (existing && !missing) ANDYX_TRY(check_existing_settings(command, existing->delivery));
   const client::SubscriptionInfo* const info = existing ? &*existing : nullptr;
   const client::SubscriptionType type = expected_type(command, info);
-  auto consumer = subscribe(session.client, consumer_options(session, command, type), info);
+  const client::ConsumerOptions options = consumer_options(session, command, type);
+  if (wants_worker(command, type)) {
+    const auto worker = open_worker(session, command, options);
+    if (worker) {
+      if (existing || missing) tell_start(command, !missing);
+      return run_worker(session, command, **worker, has_backoff(command, info));
+    }
+    if (worker.error().code != ErrorCode::kUnsupportedVersion)
+      return std::unexpected(tell_of_types(worker.error(), command, type));
+  }
+  auto consumer = subscribe(session.client, options, info);
   if (!consumer) return std::unexpected(tell_of_types(consumer.error(), command, type));
   if (existing || missing) tell_start(command, !missing);
+  if (command.concurrency > 1)
+    print_note(
+        "--concurrency is ignored, because it requires a queue and a cluster of version 0.7.0 or later");
   Consuming consuming(session, *consumer, command, type == client::SubscriptionType::kQueue,
                       has_backoff(command, info));
   const Outcome consumed = consuming.run();

@@ -15,7 +15,7 @@
 #include "protocol/base/escaped_text.h"
 #include "protocol/base/key_limits.h"
 #include "protocol/base/limits.h"
-#include "protocol/net/loop.h"
+#include "protocol/base/try.h"
 #include "protocol/text/encodings.h"
 #include "tools/cli/consume_process.h"
 
@@ -75,52 +75,62 @@ Status check_shell_syntax(const std::string& script) {
               "Correct the command, which must be valid for /bin/sh.");
 }
 
-MessageExecutor::MessageExecutor(client::Consumer& consumer, const Consume& command,
-                                 bool has_backoff, const tools::StopSignal& stop)
-    : consumer_(consumer),
+void report_waiting_for_command() {
+  std::fputs("andyx-cli: waiting for the command to finish; a second signal exits immediately\n",
+             stderr);
+}
+
+MessageExecutor::MessageExecutor(Session& session, const Consume& command, bool has_backoff)
+    : session_(session),
       command_(command),
       has_backoff_(has_backoff),
-      stop_(stop),
-      inherited_(inherited_environment()) {}
+      inherited_(inherited_environment()),
+      printer_(session, command),
+      label_(printer_.label(command.topic)),
+      decoder_(session.client.admin(), decoding_if(command.decode)) {}
 
-Status MessageExecutor::run(const client::Message& message,
-                            std::optional<std::string_view> decoded_key, std::string_view input) {
-  std::uint64_t extended_ns = net::monotonic_ns();
-  bool reported_stop = false;
-  const auto while_running = [&] {
-    if (stop_.stopped() && !std::exchange(reported_stop, true))
-      std::fputs(
-          "andyx-cli: waiting for the command to finish; a second signal exits immediately\n",
-          stderr);
-    const std::uint64_t timeout_ns = std::uint64_t{consumer_.ack_timeout_ms()} * 1'000'000;
-    if (timeout_ns == 0 || net::monotonic_ns() - extended_ns < timeout_ns / 4) return;
-    extended_ns = net::monotonic_ns();
-    consumer_.extend(message);
-  };
-  const Result<ShellExit> exit =
-      run_shell({"-c", "--", *command_.exec}, environment_for(message, decoded_key), input,
-                while_running, command_.produce_to ? limits::kMaxOutputBytes : 0);
+Result<MessageExecutor::Input> MessageExecutor::input_for(const client::Message& message) {
+  const std::lock_guard lock(input_mutex_);
+  ANDYX_TRY(decoder_.decode(command_.topic, message));
+  Input input{.text = {}, .decoded_key = std::optional<std::string>(decoder_.shown_key())};
+  if (command_.print || command_.format || session_.json())
+    printer_.append(input.text, label_, message, decoder_);
+  else
+    input.text = decoder_.printable(message).payload;
+  return input;
+}
+
+Status MessageExecutor::run(HeldMessage& held) {
+  const client::Message& message = held.message();
+  const Result<Input> input = input_for(message);
+  if (!input) {
+    held.give_back();
+    return std::unexpected(input.error());
+  }
+  const Result<ShellExit> exit = run_shell(
+      {"-c", "--", *command_.exec}, environment_for(message, input->decoded_key), input->text,
+      [&held] { held.while_running(); }, command_.produce_to ? limits::kMaxOutputBytes : 0,
+      held.cancelled());
   if (exit && exit->output.size() > limits::kMaxOutputBytes) {
-    retry_later(message, "printed more than " + number(limits::kMaxOutputBytes) + " bytes");
+    retry_later(held, "printed more than " + number(limits::kMaxOutputBytes) + " bytes");
     return {};
   }
   if (exit && exit->status == 0 && exit->signal == 0) {
     const bool is_filtered =
         command_.skip_empty_output && exit->output.empty() && !client::is_null(message.payload);
-    if (command_.produce_to && !is_filtered) return acknowledge_with_output(message, exit->output);
-    consumer_.acknowledge(message);
+    if (command_.produce_to && !is_filtered) return acknowledge_with_output(held, exit->output);
+    held.acknowledge();
     count_success(message);
     return {};
   }
   const bool started = exit && exit->status != kNotExecutable && exit->status != kCommandNotFound;
-  if (started && !stop_.stopped()) {
-    retry_later(message, exit->signal != 0 ? "was ended by signal " + std::to_string(exit->signal)
-                                           : "exited with status " + std::to_string(exit->status));
+  if (started && !held.is_interrupted()) {
+    retry_later(held, exit->signal != 0 ? "was ended by signal " + std::to_string(exit->signal)
+                                        : "exited with status " + std::to_string(exit->status));
     return {};
   }
   // The message is not at fault, so this must not count toward its delivery limit.
-  consumer_.answer(client::AnswerKind::kGiveBack, message.partition,
-                   {message.offset, message.offset});
+  held.give_back();
   if (started) return {};
   if (!exit) return std::unexpected(exit.error());
   return fail(
@@ -131,16 +141,14 @@ Status MessageExecutor::run(const client::Message& message,
       "Check its path and permissions, and start the consumer again. The message will be redelivered.");
 }
 
-Status MessageExecutor::acknowledge_with_output(const client::Message& message,
-                                                std::string_view payload) {
+Status MessageExecutor::acknowledge_with_output(HeldMessage& held, std::string_view payload) {
+  const client::Message& message = held.message();
   // An empty output for a tombstone passes the deletion on.
   if (payload.empty() && client::is_null(message.payload)) payload = client::kNull;
   const client::Output output{*command_.produce_to, {.key = message.key, .payload = payload}};
-  bool is_answered = false;
-  const std::uint64_t dropped = consumer_.stats().outputs_dropped;
-  Status confirmed = consumer_.acknowledge_and_wait(message, {&output, 1}, &is_answered);
+  const auto [confirmed, is_answered, dropped] = held.acknowledge(output);
   if (confirmed) {
-    if (consumer_.stats().outputs_dropped != dropped)
+    if (dropped)
       report_on_message(
           message,
           "the output was not stored, because the message had already been answered or the target topic was deleted");
@@ -152,7 +160,7 @@ Status MessageExecutor::acknowledge_with_output(const client::Message& message,
     const std::string why = "printed an output that was rejected (" + std::string(error.name()) +
                             ": " + escape_field(error.message) + ')';
     if (!is_answered) {
-      retry_later(message, why);
+      retry_later(held, why);
       return {};
     }
     count_failure(message, why);
@@ -160,9 +168,7 @@ Status MessageExecutor::acknowledge_with_output(const client::Message& message,
     if (!has_backoff_) std::this_thread::sleep_for(std::chrono::milliseconds(kFirstRetryMs));
     return {};
   }
-  if (!is_answered)
-    consumer_.answer(client::AnswerKind::kGiveBack, message.partition,
-                     {message.offset, message.offset});
+  if (!is_answered) held.give_back();
   report_on_message(message,
                     "the acknowledgement was not confirmed; the message is redelivered "
                     "unless its output has been stored");
@@ -171,28 +177,46 @@ Status MessageExecutor::acknowledge_with_output(const client::Message& message,
 }
 
 void MessageExecutor::count_success(const client::Message& message) {
+  const std::lock_guard lock(counts_mutex_);
   failing_.erase({message.partition, message.offset});
   ++succeeded_;
 }
 
-void MessageExecutor::retry_later(const client::Message& message, const std::string& why) {
+void MessageExecutor::retry_later(HeldMessage& held, const std::string& why) {
+  const client::Message& message = held.message();
   std::uint32_t delay_ms = command_.delay_ms;
   if (delay_ms == 0 && !has_backoff_) {
     const std::uint32_t doublings = std::clamp<std::uint32_t>(message.delivery_count, 1, 16) - 1;
     delay_ms = std::min(kFirstRetryMs << doublings, kLongestRetryMs);
   }
-  consumer_.unacknowledge(message, delay_ms);
-  count_failure(message, why);
+  if (held.retry("the command " + why, delay_ms)) count_failure(message, why);
 }
 
 void MessageExecutor::count_failure(const client::Message& message, const std::string& why) {
   report_on_message(message, "the command " + why + " on delivery " +
                                  number(message.delivery_count) +
                                  "; the message is retried unless this was its last attempt");
+  const std::lock_guard lock(counts_mutex_);
   if (failing_.size() < kMaxTrackedFailures)
     failing_.emplace(message.partition, message.offset);
   else
     untracked_failures_ = true;
+}
+
+bool MessageExecutor::report_failures() const {
+  const std::lock_guard lock(counts_mutex_);
+  if (failing_.empty() && !untracked_failures_) return false;
+  std::fprintf(stderr,
+               "andyx-cli: the command has not succeeded for every message. The others will be "
+               "redelivered or have become dead letters; see andyx-cli dead list %s\n",
+               session_.short_name(command_.topic).c_str());
+  return true;
+}
+
+void MessageExecutor::report_stop() const {
+  const std::lock_guard lock(counts_mutex_);
+  std::fprintf(stderr, "andyx-cli: stopped; %s acknowledged\n",
+               counted(succeeded_, "message").c_str());
 }
 
 std::vector<std::string> MessageExecutor::environment_for(

@@ -1,5 +1,6 @@
 #include "tools/cli/consume_options.h"
 
+#include "protocol/base/job_limits.h"
 #include "protocol/base/limits.h"
 #include "tools/cli/print_options.h"
 #include "tools/common/options.h"
@@ -139,6 +140,10 @@ void add_consume(CLI::App& parent, Consume& consume, Chosen& chosen) {
          "--skip-empty-output", consume.skip_empty_output,
          "Store nothing if the command prints nothing, so that it can filter. Tombstones are still passed on")
       ->needs("--produce-to");
+  add_number<std::uint32_t>(
+      app, "--concurrency", consume.concurrency, "N",
+      "In a queue, run the command of --exec for up to N messages at a time (default 1)", 1,
+      limits::kMaxWorkConcurrency);
   add_consumer(app, consume);
   add_print(app, consume);
   CLI::App& settings = *app.add_option_group(
@@ -150,7 +155,7 @@ void add_consume(CLI::App& parent, Consume& consume, Chosen& chosen) {
       "Examples:\n"
       "  andyx-cli consume orders -s billing --from earliest\n"
       "  andyx-cli consume jobs -s workers --type queue    (run one for each worker)\n"
-      "  andyx-cli consume jobs -s workers --type queue --exec ./handle-job\n"
+      "  andyx-cli consume jobs -s workers --type queue --exec ./handle-job --concurrency 4\n"
       "  andyx-cli consume orders -s totals --exec 'jq -j .total' --produce-to totals\n"
       "  andyx-cli consume orders -s billing --count 5 --print json");
   app.callback([&app, &chosen, &consume] {
@@ -162,6 +167,8 @@ void add_consume(CLI::App& parent, Consume& consume, Chosen& chosen) {
     if (consume.delay_ms > 0 && !consume.exec &&
         consume.answer != client::AnswerKind::kUnacknowledge)
       throw CLI::ValidationError("--delay", "requires --answer unack or --exec");
+    if (app.count("--concurrency") > 0 && !consume.exec)
+      throw CLI::ValidationError("--concurrency", "requires --exec");
     if (!consume.reason.empty() && consume.answer != client::AnswerKind::kDeadLetter)
       throw CLI::ValidationError("--reason", "requires --answer dead");
     chosen = consume;

@@ -54,23 +54,24 @@ Result<pid_t> spawn_shell(std::vector<std::string>& arguments,
               "Check that the shell exists and that the system allows another process.");
 }
 
-// Reads and closes `output_fd`, unless it is negative.
+// Reads and closes `output_fd`, unless it is negative. The caller has to reap the process, so that
+// its id stays valid for a signal.
 Result<ShellExit> wait_for_shell(pid_t pid, int output_fd, std::size_t max_output_bytes) {
   Result<std::string> output;
   if (output_fd >= 0) {
     output = read_to_end(output_fd, max_output_bytes);
     ::close(output_fd);
   }
-  int status = 0;
-  while (::waitpid(pid, &status, 0) < 0) {
+  siginfo_t ended{};
+  while (::waitid(P_PID, static_cast<id_t>(pid), &ended, WEXITED | WNOWAIT) < 0) {
     if (errno != EINTR)
       return fail(ErrorCode::kIo,
                   std::string("cannot wait for the command: ") + std::strerror(errno));
   }
   ANDYX_TRY(output);
-  if (WIFSIGNALED(status))
-    return ShellExit{.signal = WTERMSIG(status), .output = std::move(*output)};
-  return ShellExit{.status = WEXITSTATUS(status), .output = std::move(*output)};
+  if (ended.si_code != CLD_EXITED)
+    return ShellExit{.signal = ended.si_status, .output = std::move(*output)};
+  return ShellExit{.status = ended.si_status, .output = std::move(*output)};
 }
 
 }  // namespace
@@ -78,7 +79,7 @@ Result<ShellExit> wait_for_shell(pid_t pid, int output_fd, std::size_t max_outpu
 Result<ShellExit> run_shell(std::vector<std::string> arguments,
                             std::vector<std::string> environment, std::string_view input,
                             const std::function<void()>& while_running,
-                            std::size_t max_output_bytes) {
+                            std::size_t max_output_bytes, const std::stop_token& cancelled) {
   std::signal(SIGCHLD, SIG_DFL);  // If our parent ignored it, the exit status would be discarded.
   const Result<int> input_fd = open_memory_file(input);
   if (!input_fd) return std::unexpected(input_fd.error());
@@ -92,8 +93,12 @@ Result<ShellExit> run_shell(std::vector<std::string> arguments,
   }
   if (!pid) return std::unexpected(pid.error());
   auto ended = std::async(std::launch::async, wait_for_shell, *pid, output[0], max_output_bytes);
-  while (ended.wait_for(std::chrono::milliseconds(20)) != std::future_status::ready)
-    while_running();
+  {
+    const std::stop_callback terminate(cancelled, [&pid] { ::kill(*pid, SIGTERM); });
+    while (ended.wait_for(std::chrono::milliseconds(20)) != std::future_status::ready)
+      while_running();
+  }
+  ::waitpid(*pid, nullptr, WNOHANG);
   return ended.get();
 }
 
