@@ -202,13 +202,13 @@ class Consumer:
         self._next_drop_warning = 0.0
         self._lost_locks = CountedWarning(
             "lock_lost",
-            "the locks of %(count)d jobs of %(topic)s were lost, most recently in partition "
-            "%(partition)d, so they may run again elsewhere",
+            "%(jobs)s of %(topic)s lost the lock and may run again, most recently in partition "
+            "%(partition)d",
         )
         self._late_acks = CountedWarning(
             "ack_too_late",
-            "the acknowledgements of %(count)d jobs of %(topic)s came too late to count, most "
-            "recently in partition %(partition)d, so they may run again",
+            "the acknowledgement came too late for %(jobs)s of %(topic)s, which may run again, "
+            "most recently in partition %(partition)d",
         )
         self._creates_at_latest = False  # a queue, until the skipped jobs have been reported
         # These have unconfirmed outputs to keys, which the next message of any partition may need.

@@ -1,9 +1,11 @@
-"""Logs a recurring event without flooding the log."""
+"""Logs a recurring event of jobs without flooding the log."""
 
 from __future__ import annotations
 
 import asyncio
 import logging
+
+from .errors import counted
 
 _INTERVAL_SECONDS = 10
 
@@ -17,7 +19,7 @@ class CountedWarning:
     """
 
     def __init__(self, code: str, text: str) -> None:
-        """``text`` is a format with the keys ``count``, ``partition`` and ``topic``."""
+        """``text`` is a format with the keys ``jobs``, ``partition`` and ``topic``."""
         self._code = code
         self._text = text
         self._count = 0
@@ -37,8 +39,8 @@ class CountedWarning:
             self._timer.cancel()
             self._timer = None
         if self._count:
-            count, self._count = self._count, 0
-            _log.warning(self._text, {"count": count, **self._latest}, extra={"code": self._code})
+            jobs, self._count = counted(self._count, "job"), 0
+            _log.warning(self._text, {"jobs": jobs, **self._latest}, extra={"code": self._code})
 
     def _log_and_wait(self) -> None:
         had_events = self._count > 0

@@ -261,6 +261,7 @@ def write_answer(
     if reason or outputs:
         offsets = [Struct("OffsetRange", one) for one in ranges]
         fields = {"stream": stream, "kind": kind, "ranges": offsets, "reason": reason or None}
+        fields["delay_ms"] = delay_ms
         fields["outputs"] = list(outputs) or None
         return bytes(write(correlation_id, "Answer", fields))
     count = len(ranges)
