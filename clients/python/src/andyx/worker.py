@@ -293,7 +293,7 @@ class Worker:
             # The last confirmation was one period before the first unconfirmed extension.
             if unconfirmed_seconds + period >= _LOCK_SECONDS:
                 for job in jobs.values():
-                    if now >= self._runs[job].started + _LOCK_SECONDS:
+                    if now - self._runs[job].started + period >= _LOCK_SECONDS:
                         self._lock_in_doubt(job, self._runs[job])
 
     def _lock_in_doubt(self, job: Job, run: _Run) -> None:
