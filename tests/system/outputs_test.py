@@ -67,17 +67,17 @@ def test_outputs_keep_their_order_and_a_repeated_answer_writes_nothing(node: Nod
     assert progress(node, topic)["lag_messages"] == 0
 
 
-def test_a_slow_worker_of_a_queue_is_fenced(node: Node, topic: str, attach: Attach) -> None:
+def test_the_first_acknowledgement_of_a_job_writes_its_outputs_even_if_it_is_late(node: Node, topic: str, attach: Attach) -> None:
     create_source(node, topic, 1, "--type", "queue")
     target = create_target(node, f"{topic}-out")
     slow = attach(node, topic, credit=1, ack_timeout_ms=50)
     slow.read_until(lambda: slow.delivered)
     fast = attach(node, topic)
     fast.read_until(lambda: fast.delivered)
-    assert slow.outcome(slow.acknowledge(0, output(target, "slow"))) == "not_yours"
-    assert not fast.has_dropped(fast.acknowledge(0, output(target, "fast")))
+    assert not slow.has_dropped(slow.acknowledge(0, output(target, "slow")))
+    assert fast.has_dropped(fast.acknowledge(0, output(target, "fast")))
     assert slow.has_dropped(slow.acknowledge(0, output(target, "slow")))
-    assert payloads(node, f"{topic}-out") == ["fast"]
+    assert payloads(node, f"{topic}-out") == ["slow"]
 
 
 def test_the_outputs_of_a_deleted_input_are_written_or_rejected(start_node: Callable[..., Node], attach: Attach) -> None:

@@ -95,6 +95,7 @@ std::optional<OffsetRange> SubscriptionCore::next_waiting(Offset from) const {
 }
 
 std::optional<SubscriptionCore::Want> SubscriptionCore::oldest_want(bool redelivery, Offset from) {
+  if (roster_.is_waiting()) return std::nullopt;  // A running job does not expire.
   if (redelivery)
     from = next_waiting(from).value_or(OffsetRange{kNoOffset, kNoOffset}).first;
   else

@@ -23,7 +23,7 @@ def output(topic_id: int, payload: str, partition: int = 0, **extras: Any) -> fr
 class RawWorker:
     """Attaches to the existing subscription `s`, whose coordinator and main must be `node`."""
 
-    def __init__(self, node: Node, topic: str, credit: int = 10_000, **stream_options: Any) -> None:
+    def __init__(self, node: Node, topic: str, credit: int = 10_000, stream_session: int = 0, **stream_options: Any) -> None:
         host, port = node.native.rsplit(":", 1)
         self._socket = socket.create_connection((host, int(port)), PATIENCE_S)
         self._input = self._socket.makefile("rb")
@@ -46,11 +46,18 @@ class RawWorker:
                 credit_bytes=credit * 1_000,
                 credit_messages=credit,
                 pipelined=True,
+                session=stream_session,
                 **stream_options,
             )
         except ConnectionError:
             self.close()
             raise
+
+    def claims(self) -> dict[str, list[tuple[int, int]]]:
+        """Returns the ranges of the claims that the server has not accepted."""
+        opened = self.responses[3]
+        fields = {"lost": 8, "finished": 9, "invalid": 10}
+        return {name: list(opened.structs(field, frames.RANGE)) for name, field in fields.items()}
 
     def close(self) -> None:
         self._input.close()
