@@ -44,6 +44,29 @@ def test_running_jobs_and_unconfirmed_acknowledgements_are_claimed() -> None:
     assert claimed(inbox) == []
 
 
+def test_a_nack_in_flight_is_repeated_if_its_claim_is_accepted() -> None:
+    inbox = holding(3, Inbox(0))
+    inbox.answer(AnswerKind.UNACKNOWLEDGE, [(0, 1)], 60_000, "offline")
+    in_flight = inbox.next_answers()
+    inbox.answer(AnswerKind.ACKNOWLEDGE, [(2, 2)], 0)
+    inbox.stream_ended([in_flight], keep=True)
+    assert claimed(inbox) == [0, 1, 2]
+    inbox.locks_lost([(1, 1)])
+    nack, ack = iter(inbox.next_answers, None)
+    assert (nack.ranges, nack.delay_ms, nack.reason) == ([(0, 0)], 60_000, "offline")
+    inbox.answers_confirmed(nack)
+    inbox.answers_confirmed(ack)
+    assert (inbox.unconfirmed, inbox.unconfirmed_retries) == (0, 0)
+
+
+def test_a_nack_in_flight_is_not_repeated_without_claims() -> None:
+    inbox = holding(1, Inbox(0))
+    inbox.takes_claims = False
+    inbox.answer(AnswerKind.UNACKNOWLEDGE, [(0, 0)], 0)
+    inbox.stream_ended([inbox.next_answers()], keep=True)
+    assert (unsent(inbox), inbox.unconfirmed) == ([], 0)
+
+
 def test_a_lost_job_is_acknowledged_but_not_unacknowledged() -> None:
     inbox = holding(2, Inbox(0))
     inbox.locks_lost([(0, 2)])

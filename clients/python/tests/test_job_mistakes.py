@@ -64,7 +64,7 @@ async def test_a_new_queue_reports_the_jobs_that_it_skips(
         await fill(client, topic, 1)
         for _ in range(2):
             async with client.subscribe(topic, "q", type="queue"):
-                assert codes(caplog) == ["earlier_jobs_skipped"]
+                assert codes(caplog) == ["jobs_skipped"]
 
 
 def test_a_delay_counts_from_the_send(server: Server, topic: str) -> None:
@@ -95,7 +95,7 @@ def test_a_time_in_the_wrong_unit_is_reported_once(
         assert not codes(caplog)
         producer.send(b"", deliver_at_us=time.time() * 1e3)
         producer.send(b"", deliver_at_us=time.time())
-    assert codes(caplog) == ["delivery_time_too_early"]
+    assert codes(caplog) == ["deliver_at_in_past"]
 
 
 def test_a_carrier_passes_text_and_keeps_other_headers(server: Server, topic: str) -> None:

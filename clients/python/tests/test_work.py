@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 import logging
+import os
 import random
 import signal
 import subprocess
@@ -174,6 +175,29 @@ async def test_the_time_limit_cancels_a_task(server: Server, topic: str) -> None
         while not letters:  # It is copied in the background.
             letters = [one async for one in client.dead_letters(topic).list()]
         assert letters[0].reason == "max-deliveries: the job exceeded its time limit"
+
+
+def test_a_silent_server_cancels_a_job_with_key_order(
+    own_server: Server, caplog: pytest.LogCaptureFixture
+) -> None:
+    send(own_server, "t", [andyx.OutMessage(b"a", b"key")])
+    stop = Deadline()
+    waits: list[float] = []
+
+    def handle(job: andyx.Job) -> None:
+        os.kill(own_server.pid, signal.SIGSTOP)
+        silent_since = time.monotonic()
+        if job.cancelled.wait(PATIENCE_SECONDS / 2):
+            waits.append(time.monotonic() - silent_since)
+        os.kill(own_server.pid, signal.SIGCONT)
+        stop.set()
+
+    with blocking.connect(own_server.address) as client:
+        client.work("t", "q", handle, key_ordered=True, stop=stop)
+    # The 5 seconds start at the last extension, which is up to a second before the silence.
+    assert len(waits) == 1 and waits[0] > 3.5
+    assert "lock_lost" in codes(caplog)
+    assert lag(own_server, "t") == 0
 
 
 def test_closing_the_client_ends_the_call(server: Server, topic: str) -> None:

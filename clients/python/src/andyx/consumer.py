@@ -1504,7 +1504,7 @@ class Consumer:
                 'reset it, or create a queue with start="earliest" or work().',
                 self._options.subscription,
                 self.topic,
-                extra={"code": "earlier_jobs_skipped"},
+                extra={"code": "jobs_skipped"},
             )
         self._refused.pop(partition, None)
         self._retries.pop(partition, None)

@@ -62,6 +62,6 @@ def warn_of_wrong_unit(deliver_at_us: int) -> bool:
         "deliver_at_us=%d is before the year 2001, so the message is delivered immediately. Pass "
         "microseconds since 1970 or a datetime, or use delay_ms.",
         deliver_at_us,
-        extra={"code": "delivery_time_too_early"},
+        extra={"code": "deliver_at_in_past"},
     )
     return True

@@ -923,7 +923,8 @@ class Inbox:
                 self._settle(answers.kind, answers.given)
         self.answers = deque(one for one in self.answers if one.kind is not AnswerKind.EXPIRED)
         for answers in reversed(list(unconfirmed)):
-            if keep and answers.kind in FINAL_KINDS:
+            is_claimed = self.takes_claims and answers.kind is AnswerKind.UNACKNOWLEDGE
+            if keep and (answers.kind in FINAL_KINDS or is_claimed):
                 self.answers.appendleft(answers)
             else:
                 self.refuse(answers.kind, answers.given)  # the message is delivered again by itself

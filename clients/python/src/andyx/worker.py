@@ -155,7 +155,7 @@ class Worker:
                 "the worker of %s is stopping with %s still running, whose jobs are redelivered",
                 consumer.topic,
                 counted(len(self._runs), "cancelled handler"),
-                extra={"code": "handlers_abandoned"},
+                extra={"code": "jobs_abandoned"},
             )
         consumer.check_open()
         closing = self._start(consumer.close())
@@ -279,7 +279,8 @@ class Worker:
                 return
             if not run.is_overdue:
                 run.is_overdue = True
-                self._warn("job_timed_out", run, f"has exceeded its time limit of {limit:g} s")
+                what = f"has exceeded its time limit of {limit:g} s"
+                self._warn("time_limit_exceeded", run, what)
                 self._handlers.cancel(job)
 
     def _extend(self, now: float, period: float) -> None:
