@@ -253,3 +253,10 @@ func (c *consumerImpl) allStreamsTakeClaims() bool {
 	}
 	return len(c.streams) > 0
 }
+
+// takesClaims reports whether the partition's last stream has accepted the consumer's session.
+func (b *receiveBuffer) takesClaims(partition uint32) bool {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	return b.slots[partition].takesClaims
+}

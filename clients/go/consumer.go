@@ -795,7 +795,7 @@ func (c *consumerImpl) learnPartitions() {
 // Each partition that is ours, as soon as its main is known and connected. Called again whenever something of
 // that has changed.
 func (c *consumerImpl) openMissing() {
-	if c.ended || c.attachment.coordinator == nil {
+	if c.ended {
 		return
 	}
 	c.buffer.grow(len(c.routes)) // Any refresh of the metadata can have added partitions.
@@ -804,6 +804,10 @@ func (c *consumerImpl) openMissing() {
 	unknown := false
 	for _, partition := range c.assignedPartitions() {
 		if int(partition) >= len(c.routes) || c.streams[partition] != nil {
+			continue
+		}
+		// Only a stream with claims cannot wait for the coordinator.
+		if c.attachment.coordinator == nil && !c.buffer.takesClaims(partition) {
 			continue
 		}
 		if notBefore := c.retries[partition].notBefore; notBefore > now {

@@ -132,6 +132,9 @@ func (s *stream) endedByServer(reason *Error, refused, retriable bool) {
 		s.consumer.streamRefused(s, reason)
 	case retriable:
 		s.consumer.streamLost(s, reason)
+	case s.takesClaims && s.consumer.attachment.coordinator == nil:
+		// The next attachment shows whether the subscription still exists.
+		s.consumer.streamLost(s, reason)
 	default:
 		s.consumer.startOver(reason, false)
 	}

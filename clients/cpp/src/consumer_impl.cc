@@ -445,16 +445,19 @@ void ConsumerImpl::learn_partitions() {
 }
 
 // Each partition that is ours, as soon as its main is known and connected. Called again whenever
-// something of that has changed.
+// something of that has changed. A stream with claims cannot wait for the coordinator.
 void ConsumerImpl::open_missing() {
-  if (ended_ || attachment_.coordinator() == nullptr) return;
-  if (attachment_.is_overdue()) return buffer_.is_worker() ? end(last_error_) : stop(last_error_);
+  const bool is_attached = attachment_.coordinator() != nullptr;
+  if (ended_ || (!is_attached && buffer_.kind().type != SubscriptionType::kQueue)) return;
+  if (is_attached && attachment_.is_overdue())
+    return buffer_.is_worker() ? end(last_error_) : stop(last_error_);
   buffer_.grow(routes_.size());  // Any refresh of the metadata can have added partitions.
   const auto now_ms = client_->loop().now_ms();
   std::uint64_t next_ms = ~0ull;
   bool unknown = false;
   for (const auto& [partition, epoch] : assignment_) {
     if (partition >= routes_.size() || streams_.contains(partition)) continue;
+    if (!is_attached && !buffer_.takes_claims(partition)) continue;
     const auto retry = retries_.find(partition);
     if (retry != retries_.end() && retry->second.not_before_ms > now_ms) {
       next_ms = std::min(next_ms, retry->second.not_before_ms);
@@ -483,7 +486,10 @@ void ConsumerImpl::open_stream(std::uint32_t partition, std::uint64_t epoch, Nod
 }
 
 // A worker also detaches, so that its next attempt or a plain consumer can have the same name.
-void ConsumerImpl::stream_failed(const Error& error) {
+void ConsumerImpl::stream_failed(std::uint32_t partition, const Error& error) {
+  // The next attachment shows whether the subscription still exists.
+  if (attachment_.coordinator() == nullptr && buffer_.takes_claims(partition))
+    return stream_lost(partition, error);
   buffer_.is_worker() ? end(error) : start_over(error, false);
 }
 

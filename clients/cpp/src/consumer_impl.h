@@ -129,7 +129,7 @@ class ConsumerImpl final : public Part,
   void stream_opened(std::uint32_t partition) override;
   void stream_refused(std::uint32_t partition, const Error& error) override;
   void stream_lost(std::uint32_t partition, const Error& error) override;
-  void stream_failed(const Error& error) override;
+  void stream_failed(std::uint32_t partition, const Error& error) override;
   void stream_retired(std::uint32_t partition) override { streams_.erase(partition); }
 
   const std::shared_ptr<ClientImpl> client_;

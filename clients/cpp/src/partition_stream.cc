@@ -149,7 +149,7 @@ void PartitionStream::opened(const Reply& reply, std::uint32_t own_timeout_ms,
   const auto* body = reply->frame->body_as_StreamOpenReply();
   const bool claims_taken = body != nullptr && body->takes_claims();
   if (buffer_.is_worker() && !claims_taken)  // an older node behind a proxy
-    return owner_.stream_failed(workers_unsupported().error());
+    return owner_.stream_failed(partition_, workers_unsupported().error());
   open_ = true;
   gives_back_ = body != nullptr && body->gives_back();
   pipelined_ = body != nullptr && body->pipelined();
@@ -183,7 +183,7 @@ void PartitionStream::ended_by_server(const Error& error, bool refused, bool ret
   } else if (retriable) {
     owner_.stream_lost(partition_, error);
   } else {
-    owner_.stream_failed(error);
+    owner_.stream_failed(partition_, error);
   }
 }
 

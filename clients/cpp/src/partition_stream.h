@@ -22,9 +22,9 @@ class PartitionStream final : public StreamSink,
     virtual void stream_opened(std::uint32_t partition) = 0;
     // The server does not accept the epoch of the partition (any more).
     virtual void stream_refused(std::uint32_t partition, const Error& error) = 0;
-    virtual void stream_lost(std::uint32_t partition, const Error& error) = 0;  // it may go on
-    virtual void stream_failed(const Error& error) = 0;                         // for good
-    virtual void stream_retired(std::uint32_t partition) = 0;                   // it has ended
+    virtual void stream_lost(std::uint32_t partition, const Error& error) = 0;    // it may go on
+    virtual void stream_failed(std::uint32_t partition, const Error& error) = 0;  // for good
+    virtual void stream_retired(std::uint32_t partition) = 0;                     // it has ended
 
    protected:
     ~Owner() = default;

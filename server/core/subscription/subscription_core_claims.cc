@@ -14,6 +14,7 @@ void SubscriptionCore::suspend(StreamId stream, Now now) {
   Stream* const found = streams_.find(stream);
   if (found == nullptr) return;
   if (found->session == 0 || found->held == 0) return detach(stream, now);
+  locks_.extend(stream, LockTable::kAllOffsets, 0);  // Their holder cannot extend them now.
   streams_.suspend(*found, now.steady_us + (TimeUs{limits::kClaimTimeoutMs} * 1'000));
 }
 

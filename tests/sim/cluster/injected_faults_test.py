@@ -32,7 +32,8 @@ class InjectedFaultsTest(unittest.TestCase):
     def test_each_fault_is_found(self) -> None:
         for name, nodes, seconds, workloads, faults in SCENARIOS:
             with self.subTest(name):
-                scenario = f"--nodes {nodes} --seconds {seconds} --workloads {workloads} --faults {faults}"
+                trouble = "--profile calm" if faults == "calm" else f"--faults {faults}"
+                scenario = f"--nodes {nodes} --seconds {seconds} --workloads {workloads} {trouble}"
                 search = f"--inject {name} --seed {FIRST_SEED} --runs {MAX_SEEDS} --stop --quiet"
                 output = self.simulate(f"{scenario} {search}", status=1)
                 ((rule, failed_seed),) = re.findall(r"^FAILED (\S+): \S+ --seed (\d+)", output, re.MULTILINE)

@@ -20,6 +20,7 @@ cluster_sim_parts = {
     'nodes/accepted_loss.cc', 'nodes/failed_disks.cc', 'nodes/recreated_topic.cc', 'nodes/removed_node.cc',
     'nodes/outdated_disk.cc',
     'native/cancels.cc', 'native/clients.cc', 'native/deliveries.cc', 'native/ledger.cc',
+    'native/job_checker.cc', 'native/jobs.cc',
     'native/outputs.cc', 'native/positions.cc', 'native/subscription.cc', 'native/topic.cc', 'native/workloads.cc',
     'kafka/client.cc', 'kafka/compaction_workload.cc', 'kafka/connection.cc', 'kafka/fetcher.cc',
     'kafka/group.cc', 'kafka/group_member.cc', 'kafka/group_workload.cc', 'kafka/log_workload.cc',

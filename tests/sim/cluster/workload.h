@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "protocol/net/tcp.h"
+#include "server/core/base/queue_limits.h"
 #include "tests/sim/cluster/runtime/history.h"
 #include "tests/sim/cluster/runtime/process.h"
 
@@ -36,6 +37,9 @@ struct Plan {
   bool has_object_store = false;        // then all topics are backed up, and usually tiered
   bool is_large = false;                // see run_at_scale()
   std::vector<std::string> features{};  // of the combined workload
+  bool only_kills_nodes = false;        // so a worker can always reconnect in time
+  server::QueueLimits queue_limits{};
+  bool limits_queue_size = false;  // Those limits can keep a job from running.
 };
 
 // A client reports here that it has completed some work, such as an acknowledged write. Use one for

@@ -64,7 +64,7 @@ class ShareWorkload final : public KafkaWorkload {
                  client.dead_letters(kShareTopic).list({kShareSubscription}, visit));
     for (const Partition& partition : partitions_) {
       for (const SharedRecord& record : partition.records) {
-        if (!record.may_be_accepted && !record.is_dead_letter)
+        if (record.accepts == 0 && !record.is_dead_letter)
           violation("share-not-delivered", "{} is neither accepted nor a dead letter", record.name);
       }
     }
@@ -81,7 +81,8 @@ class ShareWorkload final : public KafkaWorkload {
     std::string name;
     Time produced_at = 0, locked_until = 0;
     std::uint32_t deliveries = 0;
-    bool may_be_accepted = false, may_be_rejected = false, is_dead_letter = false;
+    std::uint32_t accepts = 0;  // requests that may have been applied
+    bool may_be_rejected = false, is_dead_letter = false;
     std::optional<Time> settled_at{};  // when an accept or a reject was first confirmed
     std::string settled_by{};
     std::int64_t key = 0, deliver_at_ms = 0;
@@ -100,6 +101,7 @@ class ShareWorkload final : public KafkaWorkload {
     Time led_at = 0;
     std::optional<std::int32_t> leader_epoch;  // if the session was opened for this partition
     std::map<std::int64_t, std::int16_t> delivery_counts;
+    std::map<std::int64_t, Time> locked_until;
   };
   struct ShareSession {
     std::string member;
@@ -179,7 +181,7 @@ class ShareWorkload final : public KafkaWorkload {
       for (const auto& [offset, type] : session.partitions[partition].acknowledgements) {
         batches.push_back({offset, offset, {std::to_underlying(type)}});
         SharedRecord& record = partitions_[partition].records[offset];
-        record.may_be_accepted |= type == AcknowledgeType::kAccept;
+        record.accepts += type == AcknowledgeType::kAccept ? 1 : 0;
         record.may_be_rejected |= type == AcknowledgeType::kReject;
         record.locked_until = 0;
       }
@@ -203,8 +205,14 @@ class ShareWorkload final : public KafkaWorkload {
       SharedRecord& record = partition.records[offset];
       note("{} acknowledges {} with type {}: {}", session.member, record.name,
            int{std::to_underlying(type)}, wire::name_of(data.acknowledge_error_code));
+      // This error promises that nothing was applied, so the record has to be accepted again.
+      if (data.acknowledge_error_code == Code::kInvalidRecordState &&
+          type == AcknowledgeType::kAccept)
+        --record.accepts;
       if (data.acknowledge_error_code != Code::kNone) continue;
+      if (now() >= holding.locked_until.at(offset)) count("checked.share-late-responses");
       if (type == AcknowledgeType::kRelease) {
+        if (now() >= holding.locked_until.at(offset)) continue;  // A late release has no effect.
         record.release = Release{session.member, holding.leader_epoch,
                                  holding.delivery_counts.at(offset), sent_at};
         continue;
@@ -227,6 +235,7 @@ class ShareWorkload final : public KafkaWorkload {
           violation("share-key-two-holders", "the key of {} is acquired twice", record.name);
         if (is_ordered_) check_key(partition, record);
         holding.delivery_counts[offset] = range.delivery_count;
+        holding.locked_until[offset] = record.locked_until;
         holding.acquired.push_back(&record);
         if (!rng.one_in(50)) holding.acknowledgements[offset] = choose_type(rng, offset);
       }
@@ -297,8 +306,8 @@ class ShareWorkload final : public KafkaWorkload {
       // Responses that are lost or still on their way can have used up delivery attempts.
       const std::uint32_t unseen =
           is_calm() ? 0 : 2 + failed_requests_ - other.earlier_failed_requests;
-      const bool may_be_settled = other.may_be_accepted || other.may_be_rejected ||
-                                  other.deliveries + unseen >= kDeliveryLimit;
+      const bool may_be_settled =
+          other.accepts > 0 || other.may_be_rejected || other.deliveries + unseen >= kDeliveryLimit;
       const bool has_joined = other.deliver_at_ms == 0 || (is_calm() && other.deliveries > 0);
       if (is_earlier && has_joined && !may_be_settled)
         violation("share-key-order", "{} has overtaken {}", record.name, other.name);

@@ -118,6 +118,7 @@ void Topic::compose(Outbox& outbox, std::uint64_t producer, Rng& rng) {
   SentMessage message{.producer = producer,
                       .key = fmt::format("{}-{}", partition, rng.below(5)),
                       .may_be_lost = may_lose(outbox.acks)};
+  if (plan_.has_busy_key && !rng.one_in(5)) message.key = fmt::format("{}-0", partition);
   const std::uint64_t bytes =
       rng.below(plan_.has_large_messages && rng.one_in(100) ? 100'000 : 200);
   while (message.payload.size() < bytes) message.payload += std::to_string(rng.next());

@@ -16,6 +16,7 @@ struct TopicPlan {
   std::vector<client::Acks> producers = {client::Acks::kQuorum};
   bool has_message_ids = false, has_delays = false, has_large_messages = false;
   bool has_single_producers = false;
+  bool has_busy_key = false;      // which has most of the messages
   std::uint32_t min_in_sync = 0;  // 0: the default
 };
 

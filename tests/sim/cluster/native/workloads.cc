@@ -1,5 +1,6 @@
 // The workloads of the native protocol. README.md maps the guarantees to their checks.
 #include "tests/sim/cluster/native/cancels.h"
+#include "tests/sim/cluster/native/jobs.h"
 #include "tests/sim/cluster/native/outputs.h"
 #include "tests/sim/cluster/native/positions.h"
 #include "tests/sim/cluster/native/subscription.h"
@@ -190,7 +191,7 @@ std::vector<WorkloadKind> native_workloads() {
   using namespace native;
   return {kind_of<LogWorkload>(),    kind_of<WeakAcksWorkload>(), kind_of<SubscriptionsWorkload>(),
           kind_of<ResetsWorkload>(), kind_of<PurgesWorkload>(),   kind_of<RetentionWorkload>(),
-          cancels_workload(),        outputs_workload()};
+          cancels_workload(),        outputs_workload(),          jobs_workload()};
 }
 
 }  // namespace andyx::simulation

@@ -66,6 +66,26 @@ void choose_features(const ScenarioOptions& options, Choices& choices) {
     choices.faults.push_back(kinds_named(fault_kinds(), {"drain-one-of-disks"}).front());
 }
 
+// Other workloads would be too slow with small limits.
+void choose_queue_limits(Choices& choices) {
+  const auto is_queue = [](const WorkloadKind& kind) {
+    return kind.name == "jobs" || kind.name == "share-groups";
+  };
+  Rng rng = random_stream("queue limits");
+  if (!std::ranges::all_of(choices.workloads, is_queue) || rng.one_in(5)) return;
+  const auto draw = [&] { return static_cast<std::uint32_t>(rng.between(2, 50)); };
+  server::QueueLimits& limits = choices.plan.queue_limits;
+  limits.look_ahead = draw();
+  limits.ready_due = draw();
+  choices.plan.limits_queue_size = rng.one_in(3);
+  if (choices.plan.limits_queue_size) {
+    limits.gaps = draw();
+    limits.all_due = draw();
+  }
+  milestone("queue limits: look-ahead {}, {} gaps, {} of {} due jobs", limits.look_ahead,
+            limits.gaps, limits.ready_due, limits.all_due);
+}
+
 }  // namespace
 
 std::vector<std::string> fault_names() {
@@ -96,7 +116,10 @@ Choices choose_run(const ScenarioOptions& options) {
   });
   if (std::ranges::count(choices.workloads, combined_workload().name, &WorkloadKind::name) > 0)
     choose_features(options, choices);
+  choose_queue_limits(choices);
   for (const FaultKind& kind : choices.faults) {
+    if (kind.name == "full-queue") plan.queue_limits.all_due = 2;
+    if (kind.name == "kill") plan.only_kills_nodes = choices.faults.size() == 1;
     if (kind.loses_disks()) plan.loses_disks = true;
     if (kind.name.ends_with("one-of-disks") || kind.is_disk_drill()) plan.has_several_disks = true;
     if (kind.name == "removed-broker-returns") plan.has_spare_broker = true;

@@ -66,6 +66,7 @@ Cluster::Cluster(const Plan& plan)
       full_machines_(plan.nodes + (plan.is_large ? plan.nodes : kSpareMachines)) {
   Rng rng = random_stream("cluster");
   server::Config config = draw_common_config(rng);
+  config.queue_limits = plan.queue_limits;
   if (plan.has_object_store) {
     config.object_store.url = "s3://simulated";
     config.backup = {.chunk_bytes = rng.between(1'000, 20'000),

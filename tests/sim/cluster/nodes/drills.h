@@ -40,6 +40,9 @@ bool slow_down_all_nodes(const Fault& fault);
 // stalled_work.cc: work that stalls is listed as a problem, until its remedy is followed.
 
 bool stall_consumer(const Fault& fault);
+bool fill_queue(const Fault& fault);  // It requires a limit of two due jobs.
+// Checks the opposite: a job that runs for minutes within its lock is not a problem.
+bool run_long_job(const Fault& fault);
 bool stall_repair(const Fault& fault);
 bool stall_move(const Fault& fault);
 

@@ -83,6 +83,8 @@ void Operator::await_no_problems(bool has_backlogs) {
       const server::ProblemKind& kind = server::problem_kind(problem.code);
       const bool is_backlog =
           kind.origin == server::ProblemOrigin::kSurvey && !problem.topic.empty();
+      // It lasts for five minutes, and several workloads let locks expire.
+      if (problem.code == "locks_expiring") continue;
       if (!kind.is_loss && !(has_backlogs && is_backlog) && !awaits_operator(problem.summary))
         return problem.id + ": " + problem.summary;
     }

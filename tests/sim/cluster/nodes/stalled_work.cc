@@ -67,6 +67,49 @@ bool stall_consumer(const Fault& fault) {
   });
 }
 
+bool fill_queue(const Fault& fault) {
+  StalledTopic topic(fault, 0);
+  const auto fail_all = [](client::Consumer& consumer, client::MessageBatch& batch) {
+    consumer.answer(client::AnswerKind::kUnacknowledge, batch, 5'000);
+  };
+  const auto consumer =
+      native::must("subscribe", topic.client.subscribe({.topic = StalledTopic::kName,
+                                                        .subscription = "failing",
+                                                        .type = client::SubscriptionType::kQueue,
+                                                        .start = client::Start::earliest(),
+                                                        .handler = fail_all}));
+  native::must("alter", topic.admin.alter_subscription(StalledTopic::kName, "failing",
+                                                       {.delivery = {.max_deliveries = 0}}));
+  auto producer = native::must("open", topic.client.producer({.topic = StalledTopic::kName}));
+  for (int job = 0; job < 3; ++job)
+    native::must("send", producer.send({.payload = "job", .delay_ms = 2'000}));
+  native::must("flush", producer.flush());
+  return topic.check("queue_limit_reached", 60 * kSecond, [&] {
+    native::must("alter", topic.admin.alter_subscription(StalledTopic::kName, "failing",
+                                                         {.delivery = {.max_deliveries = 1}}));
+  });
+}
+
+bool run_long_job(const Fault& fault) {
+  StalledTopic topic(fault, 0);
+  fault.cluster.await("problem-remains", [&] { return topic.has("consumer_stalled") ? "an earlier stall" : ""; });
+  std::stop_source shutdown;
+  const auto run = [&](const client::Job& job, const std::stop_token&) {
+    const bool is_reported = eventually(150 * kSecond, [&] {
+      return topic.has("consumer_stalled") || topic.has("locks_expiring");
+    });
+    if (is_reported || job.delivery_count > 1)
+      violation("false-stall", "a job within its lock is a problem");
+    shutdown.request_stop();
+    return client::Outcome::done();
+  };
+  native::must("work", topic.client.work({.topic = StalledTopic::kName, .subscription = "slow"},
+                                         shutdown.get_token(), run));
+  fault.admin.delete_topic(StalledTopic::kName);
+  fault.clients.set_idle(false);
+  return true;
+}
+
 bool stall_repair(const Fault& fault) {
   StalledTopic topic(fault, 2);
   Machine& corrupt = fault.cluster.machine(topic.partition.replicas.at(0));
