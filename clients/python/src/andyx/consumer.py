@@ -1359,9 +1359,9 @@ class Consumer:
 
     def _open_missing(self) -> None:
         """Each partition that is ours, as soon as its main is known and connected."""
-        if self._ended is not None or self._coordinator is None:
+        if self._ended is not None:
             return
-        if self._is_overdue():
+        if self._coordinator is not None and self._is_overdue():
             self._stop(self._last_error)
             return
         now = self._loop.time()
@@ -1369,6 +1369,9 @@ class Consumer:
         unknown = False
         for partition, epoch in self._assignment.items():
             if partition >= len(self._routes) or partition in self._streams:
+                continue
+            # Only a stream with claims cannot wait for the coordinator.
+            if self._coordinator is None and not self._inboxes[partition].takes_claims:
                 continue
             retry = self._retries.get(partition)
             if retry is not None and retry.not_before > now:
@@ -1578,9 +1581,14 @@ class Consumer:
             self._next_pause_warning = self._loop.time() + _PAUSE_WARNING_SECONDS
             _log.warning("the consumer is paused and will resume automatically: %s", reason.message)
 
-    def stream_failed(self, reason: Error) -> None:
+    def stream_failed(self, reason: Error, partition: int | None = None) -> None:
         """For internal use."""
-        self._start_over(reason, False)
+        is_detached = self._coordinator is None
+        if is_detached and partition is not None and self._inboxes[partition].takes_claims:
+            # The next attachment shows whether the subscription still exists.
+            self.stream_lost(partition, reason)
+        else:
+            self._start_over(reason, False)
 
     def stream_retired(self, partition: int) -> None:
         """For internal use."""

@@ -63,7 +63,7 @@ class Owner(Protocol):
     def stream_lost(self, partition: int, reason: Error) -> None:
         """It may go on elsewhere."""
 
-    def stream_failed(self, reason: Error) -> None:
+    def stream_failed(self, reason: Error, partition: int | None = None) -> None:
         """For good."""
 
     def stream_retired(self, partition: int) -> None:
@@ -182,7 +182,7 @@ class PartitionStream:
         elif retriable:
             self._owner.stream_lost(partition, reason)
         else:
-            self._owner.stream_failed(reason)
+            self._owner.stream_failed(reason, partition)
 
     def retire(self) -> None:
         """The partition was taken away: nothing more of it is handed out; what the application has
