@@ -298,6 +298,7 @@ void open_stream(Session& session, const StreamOpening& request, bool proved_mai
             (proved_main || (!needs_record && !MainProofs::is_needed(partition))))
           return (*subscription)
               ->open_stream(key, std::move(to), request.options, *request.claims, std::move(done));
+        if (request.options.session != 0) (*subscription)->expect_session(request.options.session);
         // By way of the session's loop: it may have ended meanwhile, or closed the stream, or given
         // its number to another one.
         StatusDone open = [&here, request, key, has_read_claims, id = partition.id(),

@@ -31,7 +31,7 @@ struct ClaimReader : std::enable_shared_from_this<ClaimReader> {
       } else {
         if (!contains(batch, offset)) batch = partition->reader().cached_native(offset);
         if (!contains(batch, offset)) return read(offset);
-        add(claims->requested[next], batch);
+        add(claims->requested[next], batch, core.due_cursor());
       }
     }
     claims->requested = {};
@@ -44,12 +44,18 @@ struct ClaimReader : std::enable_shared_from_this<ClaimReader> {
   }
 
   // Compaction may have removed a job while it was running.
-  void add(Claims::Requested claim, const SharedBytes& batch) const {
+  void add(Claims::Requested claim, const SharedBytes& batch, DueKey due_cursor) const {
     const auto header = batch::read_header(batch.span());
     if (!header || header->records() == 0) return claims->jobs.push_back({.offset = claim.offset});
     if (claim.append_time_us != 0 && claim.append_time_us != header->append_time_us)
       return claims->invalid.push_back({claim.offset, claim.offset});
     const SubscriptionCore::Batch stored{.base_offset = header->base_offset, .bytes = batch.span()};
+    // No main has delivered a job that the due index still has to report.
+    if ((header->flags & batch::kFlagDeliverAt) != 0) {
+      const DueKey row = stored.due_key_of(claim.offset);
+      if (row.at_us > header->append_time_us && row > due_cursor)
+        return claims->invalid.push_back({claim.offset, claim.offset});
+    }
     claims->jobs.push_back({.offset = claim.offset, .key = stored.key_of(claim.offset)});
   }
 

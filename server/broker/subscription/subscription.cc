@@ -201,11 +201,13 @@ void Subscription::open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
   streams_changed();
   note_changes();
   std::ranges::copy(claims.unreadable, std::back_inserter(attached->lost_claims));
+  std::ranges::copy(claims.invalid, std::back_inserter(attached->invalid_claims));
   done(StreamOpened{attached->floor, attached->committed, attached->pipelined,
                     static_cast<std::uint32_t>(attached->ack_timeout_us / 1'000),
                     attached->max_unconfirmed_acks, attached->takes_claims,
                     std::move(attached->lost_claims), std::move(attached->finished_claims),
-                    claims.invalid});
+                    std::move(attached->invalid_claims)});
+  tell_taken_back();
   // The application may still be reading a batch of an earlier stream.
   if (const auto opened = streams_.find(id); flow_.was_paused && opened != streams_.end())
     opened->second.to->pause_changed(key.stream, true);

@@ -65,6 +65,8 @@ class Subscription {
   void open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
                    SubscriptionCore::StreamOptions options, const Claims& claims,
                    Done<StreamOpened> done);
+  // Notes that a consumer has returned in time, although its stream has to wait before it opens.
+  void expect_session(std::uint64_t session) { core_.expect_session(session, now()); }
   // `in_hand`: what the application got, where that is known. Otherwise, a worker keeps its jobs
   // for a while.
   void close_stream(StreamKey key, const std::optional<std::vector<OffsetRange>>& in_hand = {});

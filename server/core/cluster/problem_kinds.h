@@ -162,7 +162,7 @@ inline constexpr ProblemKind kQueueLimitReached{
     .meaning =
         "A partition of a queue or share group has so many unfinished jobs that it cannot start further ones.",
     .remedy =
-        "Find the jobs that keep failing or are not acknowledged, and fix their cause or lower the delivery limit. If the jobs are healthy, add workers or partitions.",
+        "Find the jobs that keep failing or are not acknowledged, and fix their cause or lower the delivery limit. If the jobs are healthy, add workers, or spread the jobs over more keys and partitions.",
     .limits = {60'000, 60'000}};
 inline constexpr ProblemKind kLocksExpiring{
     .code = "locks_expiring",

@@ -304,8 +304,8 @@ void KeyOrder::refresh(std::uint32_t hash) {
   }
   const bool waits = waits_for_retry(hash, key, first);
   if (deferred_.contains(hash))
-    deferred_.set_released(hash, !waits && !is_stocked(hash, key, first.has_value()));
-  if (waits && key.pending > 1)
+    deferred_.set_released(hash, !waits && !is_stocked(hash, key, first));
+  if (waits && key.pending > (is_due(first) ? 0U : 1U))
     backlogged_.insert(hash);
   else if (!backlogged_.empty())
     backlogged_.erase(hash);
@@ -327,16 +327,20 @@ bool KeyOrder::waits_for_retry(std::uint32_t hash, const Key& key,
   return most != nullptr && *most == 1 && (first || key.held > 0);
 }
 
+bool KeyOrder::is_due(std::optional<Offset> pending) const {
+  return pending && !due_.empty() && messages_.find(*pending)->due_us != 0;
+}
+
 // Returns how many jobs a busy key keeps in the look-ahead. The other half is for finding new keys.
 std::size_t KeyOrder::share() const {
   return look_ahead_ / 2 / std::max<std::size_t>(keys_.size(), 1);
 }
 
 // Returns true if a deferred key needs no refill. One starts when half of its share is left.
-bool KeyOrder::is_stocked(std::uint32_t hash, const Key& key, bool has_next) const {
+bool KeyOrder::is_stocked(std::uint32_t hash, const Key& key, std::optional<Offset> first) const {
   if (mode_ == Mode::kSticky) return false;
-  if (share() == 0 && key.held + key.pins > 0) return true;
-  if (!has_next) return false;
+  if (share() == 0 && (key.held + key.pins > 0 || is_due(first))) return true;
+  if (!first) return false;
   return deferred_.released(hash) ? key.pending >= std::max<std::size_t>(share(), 1)
                                   : key.pending > share() / 2;
 }
@@ -345,7 +349,8 @@ std::vector<Offset> KeyOrder::find_busy_backlog() const {
   std::vector<Offset> backlog;
   for (auto at = pending_.begin(); at != pending_.end();) {
     const Key& key = *keys_.find(at->first);
-    const std::size_t kept = std::max<std::size_t>(share(), key.held + key.pins > 0 ? 0 : 1);
+    const bool has_other = key.held + key.pins > 0 || is_due(first_pending(at->first, key));
+    const std::size_t kept = std::max<std::size_t>(share(), has_other ? 0 : 1);
     for (std::size_t index = 0; index < key.pending; ++index, ++at)
       if (index >= kept) backlog.push_back(at->second);
   }
@@ -357,7 +362,8 @@ std::vector<Offset> KeyOrder::take_backlog() {
   std::vector<Offset> backlog;
   for (const std::uint32_t key : std::exchange(backlogged_, {})) {
     const auto end = pending_.upper_bound({key, kNoOffset});
-    for (auto at = std::next(pending_.lower_bound({key, 0})); at != end; ++at)
+    const int kept = is_due(first_pending(key, *keys_.find(key))) ? 0 : 1;
+    for (auto at = std::next(pending_.lower_bound({key, 0}), kept); at != end; ++at)
       backlog.push_back(at->second);
   }
   return backlog;

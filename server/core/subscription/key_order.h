@@ -171,7 +171,8 @@ class KeyOrder {
   std::optional<Offset> first_pending(std::uint32_t hash, const Key& key) const;
   bool waits_for_retry(std::uint32_t hash, const Key& key, std::optional<Offset> first) const;
   std::size_t share() const;
-  bool is_stocked(std::uint32_t hash, const Key& key, bool has_next) const;
+  bool is_stocked(std::uint32_t hash, const Key& key, std::optional<Offset> first) const;
+  bool is_due(std::optional<Offset> pending) const;
 
   Mode mode_;
   std::uint32_t look_ahead_;

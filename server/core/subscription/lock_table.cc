@@ -132,6 +132,19 @@ void LockTable::add_leftover(Offset offset, const Lock& lock, std::uint32_t key)
   leftovers_.emplace(offset, Leftover{lock, key});
 }
 
+bool LockTable::has_leftovers_of(StreamId stream) const {
+  return std::ranges::any_of(
+      leftovers_, [stream](const auto& entry) { return entry.second.lock.stream == stream; });
+}
+
+bool LockTable::move_leftover(Offset offset, StreamId from, const Lock& to) {
+  const auto found = leftovers_.find(offset);
+  if (found == leftovers_.end() || found->second.lock.stream != from) return false;
+  found->second.lock = to;
+  note_deadline(to.deadline_us);
+  return true;
+}
+
 std::vector<std::uint32_t> LockTable::take_leftovers(StreamId stream, OffsetRange range) {
   std::vector<std::uint32_t> keys;
   for (auto at = leftovers_.lower_bound(range.first);

@@ -78,6 +78,10 @@ class LockTable {
   // running it. It occupies the job's key until that stream responds, ends or exceeds its timeout.
   void add_leftover(Offset offset, const Lock& lock, std::uint32_t key);
   bool has_leftovers() const { return !leftovers_.empty(); }
+  bool has_leftover(Offset offset) const { return leftovers_.contains(offset); }
+  bool has_leftovers_of(StreamId stream) const;
+  // Gives the leftover of one stream a new lock. Returns false if that stream has none there.
+  bool move_leftover(Offset offset, StreamId from, const Lock& to);
   // Removes the stream's leftovers in `range`, and returns their keys.
   std::vector<std::uint32_t> take_leftovers(StreamId stream, OffsetRange range);
 

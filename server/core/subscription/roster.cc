@@ -12,12 +12,20 @@ bool Roster::has_room_for(std::uint64_t session) const {
   return members_.size() < limits::kMaxConsumersPerSubscription || contains(session);
 }
 
-bool Roster::join(std::uint64_t session) {
+Roster::Standing Roster::join(std::uint64_t session) {
   assert(session != 0 && has_room_for(session));
-  awaited_.erase(session);
-  if (!members_.insert(session).second) return false;
+  if (awaited_.erase(session) > 0) return Standing::kAwaited;
+  if (!members_.insert(session).second) return Standing::kMember;
   changed_.insert(session);
-  return true;
+  return reset_.erase(session) > 0 ? Standing::kReset : Standing::kNew;
+}
+
+void Roster::reset() {
+  if (reset_.size() > limits::kMaxConsumersPerSubscription) reset_.clear();
+  reset_.merge(members_);
+  members_.clear();
+  awaited_.clear();
+  changed_.clear();
 }
 
 void Roster::leave(std::uint64_t session) {
@@ -29,6 +37,10 @@ void Roster::leave(std::uint64_t session) {
 void Roster::await_members(TimeUs now_us) {
   awaited_ = members_;
   deadline_us_ = now_us + (TimeUs{limits::kClaimTimeoutMs} * 1'000);
+}
+
+void Roster::expect(std::uint64_t session, TimeUs now_us) {
+  if (awaited_.contains(session)) deadline_us_ = now_us + (TimeUs{limits::kClaimTimeoutMs} * 1'000);
 }
 
 std::optional<TimeUs> Roster::deadline_us() const {

@@ -16,12 +16,22 @@ class Roster {
  public:
   bool contains(std::uint64_t session) const { return members_.contains(session); }
   bool has_room_for(std::uint64_t session) const;
-  // Adds a session, and stops waiting for it. Returns true if it is new.
-  bool join(std::uint64_t session);
+  enum class Standing : std::uint8_t {
+    kNew,
+    kMember,
+    kAwaited,  // a member that this main has been waiting for
+    kReset,    // It was a member until the last reset. That is not stored.
+  };
+  // Adds a session, and stops waiting for it. Returns what it was before.
+  Standing join(std::uint64_t session);
+  // Removes all members, because the subscription is reset. The whole state must be written next.
+  void reset();
   void leave(std::uint64_t session);
 
   // Starts to wait for all members, for at most limits::kClaimTimeoutMs.
   void await_members(TimeUs now_us);
+  // Restarts the wait if it includes this session.
+  void expect(std::uint64_t session, TimeUs now_us);
   bool is_waiting() const { return !awaited_.empty(); }
   std::optional<TimeUs> deadline_us() const;
   // Removes the members that have not returned in time. Returns true if there were any.
@@ -33,7 +43,7 @@ class Roster {
   void apply(const CursorChange& change);
 
  private:
-  std::set<std::uint64_t> members_, awaited_;
+  std::set<std::uint64_t> members_, awaited_, reset_;
   std::set<std::uint64_t> changed_;  // since take_changes()
   TimeUs deadline_us_ = 0;           // a steady time
 };

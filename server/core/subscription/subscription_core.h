@@ -163,7 +163,7 @@ class SubscriptionCore {
     std::uint32_t max_unconfirmed_acks = 0;  // likewise; 0 unless the stream is pipelined
     bool takes_claims =
         false;  // the session is in the roster, and the stream holds the other claims
-    std::vector<OffsetRange> lost_claims{}, finished_claims{};
+    std::vector<OffsetRange> lost_claims{}, finished_claims{}, invalid_claims{};
   };
   // kStaleAttach: a newer epoch was here, or this one is retired. kCreditOverflow. A stream that is
   // attached already starts anew, and one of the same session ends. `claims` must be ascending and
@@ -173,6 +173,8 @@ class SubscriptionCore {
   // Keeps the locks of a stream for limits::kClaimTimeoutMs, so that its consumer can claim them. A
   // stream without a session or without locks is detached instead.
   void suspend(StreamId stream, Now now);
+  // Restarts that time, or the wait of a new main, for a session whose stream cannot open yet.
+  void expect_session(std::uint64_t session, Now now);
   // Everything it held waits for redelivery, uncounted: what ended the consumer is not known. After
   // the second end over a message it comes alone, and each further one counts as a failed delivery.
   // Unknown streams are ignored.
@@ -506,7 +508,8 @@ class SubscriptionCore {
   void time_out(std::span<const LockTable::Entry> locks, Now now);
 
   // Claims, and keys that outlast their jobs.
-  void join_roster(Stream& stream, std::span<const Claim> claims, Attached& attached, Now now);
+  void join_roster(StreamId id, StreamId former, std::span<const Claim> claims, Attached& attached,
+                   Now now);
   bool claim(Stream& stream, Claim job, Now now);
   std::uint64_t next_commit_ticket();
   void pin_until_commit(StreamId stream, OffsetRange range);
@@ -515,6 +518,7 @@ class SubscriptionCore {
   // Messages over which consumers ended.
   void give_back_all(Stream& stream, Now now);
   Offset give_back_at_end(OffsetRange range, TimeUs first_delivered_us, Now now);
+  std::uint64_t crash_delay_us(Offset offset, Now now) const;
   void wait(const OffsetRange& range, StreamId avoid);
   void acquit_suspects();
   bool suspects_turn() const;

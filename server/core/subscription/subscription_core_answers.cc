@@ -29,6 +29,24 @@ bool settles(AnswerKind kind) {
 // late.
 bool is_final(AnswerKind kind) { return settles(kind) || kind == AnswerKind::dead_letter; }
 
+// Returns nothing if the ranges are ascending and disjoint, or invalid. Repeated ranges would
+// multiply the work for the messages in them.
+std::vector<OffsetRange> merge_if_overlapping(std::span<const OffsetRange> ranges) {
+  const auto overlaps = [](const OffsetRange& a, const OffsetRange& b) {
+    return b.first <= a.last;
+  };
+  if (ranges.size() > limits::kMaxRangesPerAnswer ||
+      std::ranges::adjacent_find(ranges, overlaps) == ranges.end())
+    return {};
+  RangeMap<Nothing> merged;
+  for (const OffsetRange& range : ranges) {
+    if (range.first > range.last || range.last == kNoOffset) return {};
+    merged.cut(range.first, range.last);
+    merged.insert(range.first, range.last);
+  }
+  return merged.ranges();
+}
+
 // Half of the bound, so that delivery can go on and close the gaps.
 Status check_ranges_ahead(std::size_t ranges) {
   if (ranges <= limits::kMaxAnsweredRanges / 2) return {};
@@ -50,6 +68,8 @@ Status SubscriptionCore::may_acknowledge(std::span<const OffsetRange> ranges) co
 Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
                                 std::span<const OffsetRange> ranges, std::uint64_t delay_us,
                                 Now now, std::string_view reason) {
+  const std::vector<OffsetRange> merged = merge_if_overlapping(ranges);
+  if (!merged.empty()) ranges = merged;
   if (auto fits = check_answer(stream, kind, ranges, delay_us); !fits) return fits;
   Stream& from = *streams_.find(stream);
   if (from.retired && !is_final(kind)) return {};

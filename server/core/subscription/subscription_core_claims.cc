@@ -13,31 +13,61 @@ namespace andyx::server {
 void SubscriptionCore::suspend(StreamId stream, Now now) {
   Stream* const found = streams_.find(stream);
   if (found == nullptr) return;
-  if (found->session == 0 || found->held == 0) return detach(stream, now);
+  if (found->session == 0 || (found->held == 0 && !locks_.has_leftovers_of(stream)))
+    return detach(stream, now);
   locks_.extend(stream, LockTable::kAllOffsets, 0);  // Their holder cannot extend them now.
   streams_.suspend(*found, now.steady_us + (TimeUs{limits::kClaimTimeoutMs} * 1'000));
 }
 
-// A session that is not in the roster has been away too long, or the subscription has been reset.
-void SubscriptionCore::join_roster(Stream& stream, std::span<const Claim> claims,
+void SubscriptionCore::expect_session(std::uint64_t session, Now now) {
+  roster_.expect(session, now.steady_us);
+  Stream* const former = streams_.find_session(session);
+  if (former != nullptr && former->suspended_until_us != 0)
+    former->suspended_until_us = now.steady_us + (TimeUs{limits::kClaimTimeoutMs} * 1'000);
+}
+
+// On the same main, a session can claim what its former stream holds. A new main knows only that
+// nobody holds a job that is waiting for its retry.
+void SubscriptionCore::join_roster(StreamId id, StreamId former, std::span<const Claim> claims,
                                    Attached& attached, Now now) {
-  const bool is_new = roster_.join(stream.session);
-  if (is_new) cursor_.touch();
+  RangeMap<Nothing> claimable, lost, finished, invalid, running_on;
+  if (former != 0) {
+    for (const auto& held : locks_.held_by(former)) claimable.insert(held.first, held.last);
+    const LockTable::Lock renewed{.stream = id,
+                                  .deadline_us = streams_.find(id)->deadline_us(now.steady_us)};
+    for (const Claim& job : claims)
+      if (locks_.move_leftover(job.offset, former, renewed))
+        running_on.insert(job.offset, job.offset);
+    streams_.find(former)->session = 0;  // The session stays in the roster.
+    close(former, {}, now);
+    attached.ended.push_back(former);
+  }
+  Stream& stream = *streams_.find(id);
+  const Roster::Standing standing = roster_.join(stream.session);
+  if (standing == Roster::Standing::kNew || standing == Roster::Standing::kReset) cursor_.touch();
   // The entry of a known session may not be committed either.
   streams_.change(stream, [&] { stream.awaited_commit = next_commit_ticket(); });
   has_joining_ = attached.takes_claims = true;
-  RangeMap<Nothing> lost, finished;
   for (const Claim& job : claims) {
-    assert(job.offset < committed_);
-    if (next_unanswered(job.offset) != job.offset) {
-      finished.insert(job.offset, job.offset);
-    } else if (is_new || !claim(stream, job, now)) {
-      lost.insert(job.offset, job.offset);
-      locks_.add_lapse({job.offset, job.offset}, {});
+    const Offset offset = job.offset;
+    assert(offset < committed_);
+    const bool may_claim = standing == Roster::Standing::kAwaited
+                               ? !retries_.later().contains(offset)
+                               : claimable.contains(offset);
+    if (standing == Roster::Standing::kReset) {
+      invalid.insert(offset, offset);
+    } else if (running_on.contains(offset)) {
+      finished_elsewhere_.push_back({id, {offset, offset}});
+    } else if (next_unanswered(offset) != offset) {
+      finished.insert(offset, offset);
+    } else if (!may_claim || !claim(stream, job, now)) {
+      lost.insert(offset, offset);
+      locks_.add_lapse({offset, offset}, {});
     }
   }
   attached.lost_claims = lost.ranges();
   attached.finished_claims = finished.ranges();
+  attached.invalid_claims = invalid.ranges();
 }
 
 // Returns false if the stream cannot have this unfinished job.
@@ -45,7 +75,9 @@ bool SubscriptionCore::claim(Stream& stream, Claim job, Now now) {
   const Offset offset = job.offset;
   const StreamId key_holder = keys_ ? keys_->holder(job.key) : 0;
   if (locks_.holder(offset) != 0 || (key_holder != 0 && key_holder != stream.id)) return false;
-  if (retries_.dead().next(offset) == offset || due_.maturing().contains(offset)) return false;
+  if (locks_.has_leftover(offset) || retries_.dead().next(offset) == offset ||
+      due_.maturing().contains(offset))
+    return false;
   // The jobs that the previous main had delivered fit into its window.
   const bool is_ahead = offset >= next_ && !due_.matured().contains(offset);
   if (is_ahead && unanswered() >= 2 * std::uint64_t{limits::kMaxAnsweredRanges}) return false;
@@ -56,6 +88,8 @@ bool SubscriptionCore::claim(Stream& stream, Claim job, Now now) {
       history.contains(offset) ? history.lower(offset)->value.first_delivered_us : now.wall_us;
   locks_.lock({offset, offset}, {stream.id, first_us, stream.deadline_us(now.steady_us)});
   ++stream.held;
+  // Lapses are not stored, and an earlier failure may have been an ack timeout.
+  if (history.contains(offset)) locks_.add_lapse({offset, offset}, {});
   if (keys_) keys_->hold(offset, job.key, {.stream = stream.id, .is_worker = stream.is_worker});
   return true;
 }

@@ -203,7 +203,7 @@ Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
   std::vector<StreamId> ended = streams_.clear();
   fresh_.pending = redelivery_.pending = false;
   locks_.clear();
-  roster_ = {};
+  roster_.reset();
   claimed_ahead_.clear();
   uncommitted_.clear();
   failed_end_ = 0;

@@ -32,14 +32,12 @@ Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
       if (!older.retired && older.session == 0) attached.ended.push_back(older.id);
     for (const StreamId older : attached.ended) detach(older, now);
   }
-  if (Stream* const former =
-          granted.session == 0 ? nullptr : streams_.find_session(granted.session)) {
-    attached.ended.push_back(former->id);
-    former->session = 0;  // The session stays in the roster, so that it can claim these jobs.
-    close(former->id, {}, now);
-  }
-  Stream& added = streams_.add(stream, granted, policy_);
-  if (granted.session != 0) join_roster(added, claims, attached, now);
+  const Stream* const same_session =
+      granted.session == 0 ? nullptr : streams_.find_session(granted.session);
+  const StreamId former = same_session == nullptr ? 0 : same_session->id;
+  streams_.add(stream, granted, policy_);
+  if (granted.session != 0) join_roster(stream, former, claims, attached, now);
+  Stream& added = *streams_.find(stream);
   attached.ack_timeout_us = added.ack_timeout_us;
   attached.max_unconfirmed_acks = added.ack_limit.acks;
   // Only the client knows when the application receives a message of a pipelined stream.
@@ -171,13 +169,27 @@ Offset SubscriptionCore::give_back_at_end(OffsetRange range, TimeUs first_delive
     put_back(range.first, range.last, 0);
     return range.last;
   }
-  give_back({&range, 1}, {.backs_off = false}, now);
+  const std::uint64_t delay_us = crash_delay_us(range.first, now);
+  give_back({&range, 1}, {.delay_us = delay_us, .backs_off = false}, now);
   acquit_suspects();
   if (retries_.dead().waiting().contains(range.first)) return range.last;
   retries_.remove_waiting({range.first, range.last});
   retries_.edit_suspects().suspect(range.first, first_delivered_us);
-  wait(range, 0);
+  if (delay_us == 0) wait(range, 0);
   return range.last;
+}
+
+// Each partition tests its own suspect, possibly on the same worker, so one crash counts against
+// all of them. Delays from half to one and a half times the back-off let the healthy ones finish.
+std::uint64_t SubscriptionCore::crash_delay_us(Offset offset, Now now) const {
+  if (key_mode_ != KeyOrder::Mode::kQueue) return 0;
+  const std::uint32_t failures = run_at({.from = offset}).failures + 1;
+  const auto backoff_us = static_cast<std::uint64_t>(backoff_due_us(policy_, failures, 0));
+  if (backoff_us == 0) return 0;
+  // The microseconds of the wall clock differ between partitions, even on one loop.
+  const std::uint64_t mixed =
+      (static_cast<std::uint64_t>(now.wall_us) + offset) * 0x9E3779B97F4A7C15ULL;
+  return (backoff_us / 2) + ((mixed >> 24U) % backoff_us);
 }
 
 // A range without a suspect, or one suspect. Resilient subscriptions deliver one at a time as it

@@ -34,7 +34,7 @@ void attach(PartitionHarness& harness, std::uint32_t stream = kStream) {
   harness.run([&] {
     harness.subscription().open_stream(
         {0, stream}, std::make_shared<andyx::server::test::NobodyListens>(),
-        {.attach_epoch = stream, .credit_bytes = 1 << 20, .credit_messages = 100'000},
+        {.attach_epoch = stream, .credit_bytes = 1 << 20, .credit_messages = 100'000}, {},
         [](const Result<StreamOpened>&) {});
   });
 }

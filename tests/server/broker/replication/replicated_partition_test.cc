@@ -60,7 +60,7 @@ bool acknowledge(ScriptedCluster& cluster, NodeId main, Offset first, Offset las
   cluster.run(main, [&](BrokerLoop& loop) {
     auto* s = loop.find_partition(kPartition)->subscriptions().find(kSubscription);
     s->open_stream({0, stream}, std::make_shared<test::NobodyListens>(),
-                   {.attach_epoch = stream, .credit_bytes = 1 << 20, .credit_messages = 1'000},
+                   {.attach_epoch = stream, .credit_bytes = 1 << 20, .credit_messages = 1'000}, {},
                    [](const Result<StreamOpened>&) {});
   });
   const bool held = cluster.until(main, [&](Partition& p) {

@@ -57,7 +57,7 @@ struct TwoNodes {
     at(index, [&](Partition& p) {
       subscription_of(p).open_stream(
           {0, 1}, std::make_shared<test::NobodyListens>(),
-          {.attach_epoch = epoch, .credit_bytes = 1 << 20, .credit_messages = 10},
+          {.attach_epoch = epoch, .credit_bytes = 1 << 20, .credit_messages = 10}, {},
           [](const Result<StreamOpened>&) {});
     });
     REQUIRE(until(index,

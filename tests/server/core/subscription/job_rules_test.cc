@@ -113,8 +113,91 @@ TEST_CASE("a new main waits for the claims of the workers") {
   }
   SUBCASE("a reset ends all claims") {
     REQUIRE(f.core.reset(0).has_value());
-    CHECK(f.attach(kBob, 0, true, {2}).lost_claims == Ranges{{2, 2}});
+    CHECK(f.attach(kBob, 0, true, {2}).invalid_claims == Ranges{{2, 2}});
   }
+}
+
+TEST_CASE("a late ack counts after a failover while another worker has claimed the job") {
+  LateAlice f;
+  f.commit();
+  f.fail_over();
+  f.attach(kAlice, 0);
+  REQUIRE(f.attach(kBob, 0, true, {0}).lost_claims.empty());
+  CHECK(f.answer(kAlice, 0) == ErrorCode::kOk);
+}
+
+TEST_CASE("a worker that is still running a finished job keeps its key through a reconnect") {
+  LateAlice f;
+  REQUIRE(f.answer(kAlice, 0) == ErrorCode::kOk);
+  REQUIRE(f.core.credit(kAlice, 0, 1).has_value());
+  f.commit();
+  f.core.finished_elsewhere();
+  f.core.suspend(kBob, f.now);
+  CHECK(f.deliver().empty());
+  CHECK(f.attach(kAliceAgain, 0, true, {0}, kBob).finished_claims.empty());
+  CHECK(f.core.finished_elsewhere().at(0).stream == kAliceAgain);
+  CHECK(f.deliver().empty());
+  REQUIRE(f.answer(kAliceAgain, 0, Kind::give_back) == ErrorCode::kOk);
+  CHECK(f.deliver() == JobOffsets{1});
+}
+
+TEST_CASE("a nack whose confirmation was lost does not count twice") {
+  JobFixture f({});
+  f.append({{7}, {8}});
+  f.attach(kAlice, 2);
+  f.deliver();
+  REQUIRE(f.answer(kAlice, 0, Kind::unacknowledge) == ErrorCode::kOk);
+  f.commit();
+  SUBCASE("on the same main, even after its delay") { f.pass_time(2 * kJobSecond); }
+  SUBCASE("on a new main") { f.fail_over(); }
+  CHECK(f.attach(kAliceAgain, 0, true, {0, 1}, kAlice).lost_claims == Ranges{{0, 0}});
+}
+
+TEST_CASE("repeated ranges in a worker's ack pin each key once") {
+  constexpr std::uint32_t kKeys = 5'000;
+  JobFixture f({});
+  for (std::uint32_t key = 1; key <= kKeys; ++key) f.append({{key}});
+  f.attach(kAlice, kKeys);
+  REQUIRE(f.deliver().size() == kKeys);
+  // Without merging, this takes minutes and most of a gigabyte.
+  const Ranges repeated(limits::kMaxRangesPerAnswer, {0, kKeys - 1});
+  REQUIRE(f.core.answer(kAlice, Kind::acknowledge, repeated, 0, f.now).has_value());
+  CHECK(f.core.floor() == kKeys);
+}
+
+TEST_CASE("keys whose due jobs wait for a retry do not fill the look-ahead") {
+  JobFixture f({.limits = {.look_ahead = 2}});
+  f.append({{7, 2 * kJobSecond}, {8, 2 * kJobSecond}});
+  f.attach(kAlice, 100);
+  f.deliver();
+  f.pass_time(kJobSecond);
+  for (const Offset offset : f.deliver())
+    REQUIRE(f.answer(kAlice, offset, Kind::unacknowledge) == ErrorCode::kOk);
+  f.append({{7}, {8}});
+  f.append({{9}});
+  CHECK(f.deliver() == JobOffsets{4});
+}
+
+TEST_CASE("partitions retry the jobs of one crashed worker at different times") {
+  std::set<TimeUs> delays_us;
+  for (TimeUs partition = 0; partition < 4; ++partition) {
+    JobFixture f({});
+    f.now.wall_us += partition;
+    f.append({{7}});
+    for (StreamId stream = 1; stream <= 3; ++stream) {
+      f.attach(stream, 1);
+      REQUIRE(f.deliver() == JobOffsets{0});
+      f.core.detach(stream, f.now);
+    }
+    const TimeUs delay_us = f.core.next_deadline_us().value_or(0) - f.now.steady_us;
+    CHECK((delay_us >= kJobSecond / 2 && delay_us < 3 * kJobSecond / 2));
+    delays_us.insert(delay_us / 10'000);
+    f.append({{8}});
+    f.pass_time(2 * kJobSecond);
+    f.attach(4, 10);
+    CHECK(f.deliver() == JobOffsets{0});  // It is still tested alone.
+  }
+  CHECK(delays_us.size() == 4);
 }
 
 TEST_CASE("a worker that has lost its connection keeps its running jobs for five seconds") {
@@ -130,6 +213,11 @@ TEST_CASE("a worker that has lost its connection keeps its running jobs for five
     CHECK(f.attach(kAliceAgain, 0, true, {0}, kAlice).lost_claims.empty());
     f.pass_time(kJobSecond);
     CHECK(f.deliver() == JobOffsets{1});
+  }
+  SUBCASE("it returns, but its stream cannot open yet") {
+    f.core.expect_session(kAlice, f.now);
+    f.pass_time(4 * kJobSecond);
+    CHECK(f.deliver().empty());
   }
   SUBCASE("it does not") {
     f.pass_time(kJobSecond);
