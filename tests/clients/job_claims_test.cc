@@ -128,6 +128,24 @@ TEST_CASE("nothing is sent for an invalid claim, and its handler is cancelled") 
   CHECK(queue.send().empty());
 }
 
+TEST_CASE("a finished claim is a lost lock unless its acknowledgement has been sent") {
+  ClaimingQueue queue(false, ClaimingQueue::kWorker);
+  queue.receive({0, 2});
+  const auto sent = queue.take(), unsent = queue.take();
+  queue.take();
+  queue.buffer.end_run(*sent, {});
+  queue.send();
+  queue.disconnect();
+  queue.buffer.end_run(*unsent, {});
+  queue.open({.finished = {{0, 2}}});
+  const auto warnings = queue.buffer.take_reports().warnings;
+  REQUIRE(warnings.size() == 2);
+  for (std::size_t i = 0; i < warnings.size(); ++i) {
+    CHECK(warnings[i].code == "lock_lost");
+    CHECK(warnings[i].message.contains("offset " + std::to_string(i + 1)));
+  }
+}
+
 TEST_CASE("after a lost lock, a success is sent but an error is not") {
   for (const bool key_ordered : {false, true}) {
     ClaimingQueue queue(key_ordered, ClaimingQueue::kWorker);
@@ -201,6 +219,10 @@ TEST_CASE("an error is a failure after the time limit, but not after a shutdown'
     queue.buffer.end_run(*run, {.kind = AnswerKind::kUnacknowledge});
   CHECK(queue.send() ==
         ClaimingQueue::Sent{{AnswerKind::kUnacknowledge, 0}, {AnswerKind::kGiveBack, 1}});
+  const auto warnings = queue.buffer.take_reports().warnings;
+  REQUIRE(warnings.size() == 1);
+  CHECK(warnings[0].code == "job_interrupted");
+  CHECK(warnings[0].message.contains("offset 1"));
 }
 
 TEST_CASE("a worker that is shutting down gives back what arrives, and grants no credit") {

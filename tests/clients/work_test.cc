@@ -161,7 +161,57 @@ TEST_CASE("a worker keeps its stream through a new epoch, and claims its running
   CHECK(setup.stop());
   CHECK(started == 2);
   CHECK(setup.server.on([&] { return setup.answered(protocol::AnswerKind::give_back); }) == 4);
-  CHECK(setup.warnings.empty());
+  CHECK(setup.warnings == std::vector<std::string>(2, "job_interrupted"));
+}
+
+TEST_CASE("a shutdown extends and acknowledges a job whose handler ignores its cancellation") {
+  std::atomic<bool> started = false;
+  const net::Promise<> may_return;
+  WorkSetup setup;
+  setup.start(1, [&](Job&, const std::stop_token&) {
+    started = true;
+    may_return.get();
+    return Outcome::done();
+  });
+  setup.server.deliver(0, 0, 0);
+  REQUIRE(eventually([&] { return started.load(); }));
+  setup.working.request_stop();
+  CHECK(eventually([&] {
+    const std::lock_guard lock(setup.mutex);
+    return !setup.warnings.empty();
+  }));
+  const auto extensions = [&] { return setup.answered(protocol::AnswerKind::extend); };
+  const std::size_t before = setup.server.on(extensions);
+  CHECK(setup.reaches([&] { return extensions() > before; }));
+  CHECK(setup.server.on([&] { return setup.server.closed_streams.empty(); }));
+  may_return.set();
+  CHECK(setup.stop());
+  CHECK(setup.server.on([&] { return setup.answered(protocol::AnswerKind::acknowledge); }) == 1);
+  CHECK(setup.warnings == std::vector<std::string>{"shutdown_delayed"});
+}
+
+TEST_CASE("a shutdown waits four seconds past its timeout for a server that does not confirm") {
+  std::atomic<bool> has_result = false;
+  WorkSetup setup;
+  setup.server.intercept(
+      [&setup](test::FakeServer::Session& session, const protocol::Frame& frame) {
+        return frame.body_as_Answer() != nullptr || frame.body_as_Unsubscribe() != nullptr ||
+               setup.serve(session, frame);
+      });
+  setup.start(1, [&](Job&, const std::stop_token&) {
+    has_result = true;
+    return Outcome::done();
+  });
+  setup.server.deliver(0, 0, 0);
+  REQUIRE(eventually([&] { return has_result.load(); }));
+  const net::Instant began = net::steady_now();
+  const Status worked = setup.stop();
+  const auto took = net::steady_now() - began;
+  CHECK(took >= std::chrono::seconds(4));
+  CHECK(took < std::chrono::seconds(9));
+  REQUIRE_FALSE(worked);
+  CHECK(worked.error().code == ErrorCode::kTimedOut);
+  CHECK(worked.error().message.contains("before the end of the shutdown"));
 }
 
 TEST_CASE("closing the client cancels the handlers, and ends work with an error") {

@@ -19,7 +19,7 @@ int complain(const andyx::Error& error) {
 }
 
 // A handler that takes longer should stop when its token is requested.
-Outcome print_job(Job& job, std::stop_token /*cancelled*/) {
+Outcome print_job(Job& job, const std::stop_token& /*cancelled*/) {
   if (job.payload.empty()) return Outcome::reject("the job is empty");
   if (std::printf("%s\n", job.payload.c_str()) < 0 || std::fflush(stdout) != 0)
     return Outcome::retry("cannot write to standard output");

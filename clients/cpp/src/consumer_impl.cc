@@ -207,16 +207,23 @@ void ConsumerImpl::end(const Error& reason) {
   buffer_.fail(reason);
 }
 
-Status ConsumerImpl::close() {
+Status ConsumerImpl::close(std::optional<net::Instant> deadline) {
   if (client_->inherited()) return ForkGuard::error();
   // The first call reports unconfirmed answers even if the client was closed before it.
   if (close_called_.exchange(true) && buffer_.closed()) return {};
-  auto flushed = flush_answers();
+  auto flushed = flush_answers(deadline);
   // Detached when this returns, so that the next consumer finds the subscription free.
-  static_cast<void>(client_->wait<bool>([self = shared_from_this()](auto done) {
+  const auto detach = [self = shared_from_this()](const auto& done) {
     if (!self->ended_) self->leave_streams();
-    self->attachment_.detach([done]() mutable { done(true); });
-  }));
+    self->attachment_.detach([done] { done(true); });
+  };
+  if (deadline) {
+    const net::Promise<> detached;
+    client_->begin<bool>(detach, [detached](const Result<bool>&) { detached.set(); });
+    detached.wait_until(*deadline);
+  } else {
+    static_cast<void>(client_->wait<bool>(detach));
+  }
   abandon();
   return flushed;
 }
@@ -282,9 +289,9 @@ void ConsumerImpl::handle_messages() {
   }
 }
 
-Status ConsumerImpl::flush_answers() {
+Status ConsumerImpl::flush_answers(std::optional<net::Instant> deadline) {
   if (auto allowed = client_->check_may_wait(); !allowed) return std::unexpected(allowed.error());
-  return buffer_.flush_answers();
+  return buffer_.flush_answers(deadline);
 }
 
 ConsumerStats ConsumerImpl::stats() const {

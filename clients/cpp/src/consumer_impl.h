@@ -64,8 +64,9 @@ class ConsumerImpl final : public Part,
   // Passes a warning about this topic to the application. Any thread.
   void post_warning(Warning warning);
   void leave_to_others() { buffer_.leave_to_others(); }
-  Status flush_answers();
-  Status close();
+  Status flush_answers(std::optional<net::Instant> deadline = {});
+  // Waits for the server until `deadline` at the latest.
+  Status close(std::optional<net::Instant> deadline = {});
   void abandon();  // detaches; nothing is called afterwards
   ConsumerStats stats() const;
 

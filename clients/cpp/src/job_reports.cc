@@ -34,6 +34,14 @@ void JobReports::time_limit_exceeded(const JobRun& run) {
                   ": the job has exceeded its time limit, so its handler was cancelled"});
 }
 
+void JobReports::job_interrupted(const JobRun& run) {
+  due_.warnings.push_back(
+      {.code = "job_interrupted",
+       .topic = {},
+       .message = job_position(run.partition, run.offset) +
+                  ": the shutdown cancelled the handler, so the job was given back"});
+}
+
 JobReports::Due JobReports::take(std::uint64_t now_ms) {
   if (const auto jobs = lost_.take(now_ms))
     due_.warnings.push_back(

@@ -29,6 +29,7 @@ class JobReports {
   // Reports one lock of a worker. `cause` completes "because".
   void lock_lost(const JobRun& run, std::string_view cause);
   void time_limit_exceeded(const JobRun& run);
+  void job_interrupted(const JobRun& run);
   // A plain consumer can hold any number of jobs, so these two are summarized.
   void plain_lock_lost(std::uint32_t partition, Offset offset) { lost_.add(partition, offset, 1); }
   void ack_refused(std::uint32_t partition, Offset offset, std::uint64_t count) {

@@ -30,6 +30,10 @@ void JobTable::responded(AnswerKind kind, OffsetRange range) {
   });
 }
 
+void JobTable::settlement_sent(OffsetRange range) {
+  for_each(range, [](Offset, Entry& entry) { entry.sent = entry.stage == Stage::kSettling; });
+}
+
 // A nack is confirmed when it is durable, so the job can be running again by then.
 void JobTable::confirmed(AnswerKind kind, OffsetRange range) {
   if (!settles(kind) && !redelivers(kind)) return;

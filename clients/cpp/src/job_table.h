@@ -45,6 +45,7 @@ class JobTable {
     bool finished = false;     // Another consumer has finished it.
     bool overdue = false;      // It has exceeded its time limit.
     bool unconfirmed = false;  // Its extensions have had no response for too long.
+    bool sent = false;         // The response of kSettling has been sent at least once.
   };
 
   // Replaces an earlier entry. Ignores the job of a plain consumer if no more can be claimed.
@@ -52,6 +53,7 @@ class JobTable {
   // Returns null if the run is void, which means that nothing may be sent for it.
   Entry* find(const JobRun& run);
   void responded(AnswerKind kind, OffsetRange range);
+  void settlement_sent(OffsetRange range);
   // Removes the jobs whose response of this kind the server has confirmed or refused.
   void confirmed(AnswerKind kind, OffsetRange range);
 

@@ -486,16 +486,19 @@ void ReceiveBuffer::leave_hand(std::uint32_t partition, OffsetRange range) {
   drop_unseen(partition, gone);
 }
 
-Status ReceiveBuffer::flush_answers() {
+Status ReceiveBuffer::flush_answers(std::optional<net::Instant> deadline) {
   std::unique_lock lock(mutex_);
   while (unconfirmed_ > 0) {
     if (gathers_) end_gathering();
     if (failed_) return std::unexpected(*failed_);
     const auto seen = settled_;
-    const bool progress =
-        changed_.wait_for(lock, std::chrono::milliseconds(options_.answer_timeout_ms),
-                          [&] { return failed_ || unconfirmed_ == 0 || settled_ != seen; });
-    if (!progress) return std::unexpected(unconfirmed_error(unconfirmed_));
+    const net::Instant timeout_at =
+        net::steady_now() + std::chrono::milliseconds(options_.answer_timeout_ms);
+    const bool at_deadline = deadline && *deadline < timeout_at;
+    const bool progress = changed_.wait_until(lock, at_deadline ? *deadline : timeout_at, [&] {
+      return failed_ || unconfirmed_ == 0 || settled_ != seen;
+    });
+    if (!progress) return std::unexpected(unconfirmed_error(unconfirmed_, at_deadline));
   }
   if (rejection_) return std::unexpected(*std::exchange(rejection_, std::nullopt));
   if (std::exchange(dead_letter_refused_, false))
@@ -506,11 +509,13 @@ Status ReceiveBuffer::flush_answers() {
   return came_too_late(late);
 }
 
-Error ReceiveBuffer::unconfirmed_error(std::uint64_t count) const {
+Error ReceiveBuffer::unconfirmed_error(std::uint64_t count, bool at_deadline) const {
+  const std::string when = at_deadline
+                               ? " before the end of the shutdown"
+                               : " within " + std::to_string(options_.answer_timeout_ms) + " ms";
   return andyx::
       fail(ErrorCode::kTimedOut,
-           "the server did not confirm " + count_of(count, "acknowledgement") + " within " +
-               std::to_string(options_.answer_timeout_ms) + " ms" +
+           "the server did not confirm " + count_of(count, "acknowledgement") + when +
                (pause_reason_.empty() ? "" : ": " + pause_reason_),
            "Check that the cluster is available. Unconfirmed acknowledgements are retried while the "
            "consumer is open; if you close it, those messages may be delivered again.")
@@ -643,6 +648,8 @@ std::optional<AnswerQueue::Group> ReceiveBuffer::take_answers(std::uint32_t part
     if (redelivers(group.kind)) ++slot.redeliveries_sent;
     if (!group.outputs) ++slot.requests_sent;
     if (group.outputs) ++group.outputs->attempts;
+    if (is_worker() && settles(group.kind))
+      for (const OffsetRange& range : group.ranges) slot.jobs.settlement_sent(range);
     return group;
   }
   return std::nullopt;

@@ -114,7 +114,7 @@ class ReceiveBuffer {
                      const std::shared_ptr<Outputs>& outputs);
   // Waits for the outcome of such an acknowledgement, which must have been queued as awaited.
   Status await(Outputs& outputs);
-  Status flush_answers();
+  Status flush_answers(std::optional<net::Instant> deadline = {});
   ConsumerStats stats() const;
   std::uint32_t ack_timeout_ms() const;  // the shortest one of the streams; 0: none has one
   bool closed() const;
@@ -128,9 +128,9 @@ class ReceiveBuffer {
   // ---- The threads of a worker ----
   bool is_worker() const { return worker_.has_value(); }
   // Queues what the server is to receive for a handler's result, which can be nothing. With
-  // outputs, it waits while too many are unconfirmed. Returns false if the handler has stopped
-  // because it was asked to, so that an error is not the job's fault.
-  bool end_run(const JobRun& run, Verdict verdict);
+  // outputs, it waits while too many are unconfirmed, until cancel_for_shutdown(). Returns false if
+  // the handler has stopped because it was asked to, so that an error is not the job's fault.
+  bool end_run(const JobRun& run, const Verdict& verdict);
   // Gives back all prefetched jobs and grants no more credit. take() then returns immediately.
   void stop_intake();
   void cancel_for_shutdown();
@@ -314,7 +314,7 @@ class ReceiveBuffer {
   void refuse(Slot& slot, AnswerKind kind, std::uint64_t messages);
   void finish_outputs(Outputs* outputs, Status outcome);
   void outputs_came_late(Outputs* outputs);
-  Error unconfirmed_error(std::uint64_t count) const;
+  Error unconfirmed_error(std::uint64_t count, bool at_deadline = false) const;
   void count_late(AnswerKind kind, std::uint64_t messages);
   void add_received(RangesByPartition& ranges) const;
 

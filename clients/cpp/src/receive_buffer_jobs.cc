@@ -83,7 +83,15 @@ void ReceiveBuffer::reject_claims(std::uint32_t partition, const RejectedClaims&
     slot.given_back.add(range);
   }
   drop_queued(slot, [](AnswerKind) { return true; }, set_of(rejected.invalid));
-  for (const OffsetRange& range : rejected.finished) cancel_finished(slot, range);
+  for (const OffsetRange& range : rejected.finished) {
+    cancel_finished(slot, range);
+    // If its response has been sent, this worker may have finished the job itself.
+    slot.jobs.for_each(range, [this](Offset, const JobTable::Entry& job) {
+      if (job.run == nullptr || job.stage == Stage::kReturning || job.sent) return;
+      reports_.lock_lost(*job.run, "the job was finished elsewhere before the worker reconnected");
+      reports_due();
+    });
+  }
   lose_jobs(partition, rejected.finished, {});
   lose_jobs(partition, rejected.lost, "it had expired when the worker reconnected");
 }
@@ -201,9 +209,10 @@ void ReceiveBuffer::keep_redelivered_runs(const Received& received, HeldRanges& 
   drop_queued(slots_[received.partition], settles, set_of(replaced));
 }
 
-bool ReceiveBuffer::end_run(const JobRun& run, Verdict verdict) {
+bool ReceiveBuffer::end_run(const JobRun& run, const Verdict& verdict) {
   std::unique_lock lock(mutex_);
-  if (verdict.outputs) changed_.wait(lock, [this] { return has_room_for_outputs(); });
+  if (verdict.outputs)
+    changed_.wait(lock, [this] { return cancelled_for_shutdown_ || has_room_for_outputs(); });
   Slot& slot = slots_[run.partition];
   const OffsetRange range{run.offset, run.offset};
   const JobTable::Entry* const job = slot.jobs.find(run);
@@ -222,6 +231,10 @@ bool ReceiveBuffer::end_run(const JobRun& run, Verdict verdict) {
     slot.in_hand.remove(range);
     slot.jobs.remove(range);
   } else {
+    if (was_stopped && !job->finished) {
+      reports_.job_interrupted(run);
+      reports_due();
+    }
     answer_ours(was_stopped ? Verdict{.kind = AnswerKind::kGiveBack} : verdict, run.partition,
                 range);
   }
@@ -279,6 +292,7 @@ void ReceiveBuffer::stop_intake() {
 void ReceiveBuffer::cancel_for_shutdown() {
   const std::lock_guard lock(mutex_);
   cancelled_for_shutdown_ = true;
+  changed_.notify_all();
   for (Slot& slot : slots_) {
     slot.jobs.for_each(JobTable::kAll, [&](Offset, const JobTable::Entry& job) {
       if (job.stage == Stage::kRunning) reports_.cancel(job.run);

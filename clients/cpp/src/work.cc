@@ -95,6 +95,8 @@ void pause_unless_stopped(std::chrono::milliseconds duration, const std::stop_to
 
 }  // namespace
 
+// The call can run for as long as the program, so it owns its arguments.
+// NOLINTNEXTLINE(performance-unnecessary-value-param)
 Status Client::work(WorkOptions options, std::stop_token shutdown, JobHandler handler) {
   if (!handler)
     return fail(ErrorCode::kBadArgument, "the handler is empty",

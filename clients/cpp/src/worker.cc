@@ -14,8 +14,10 @@ namespace andyx::client {
 namespace {
 
 constexpr std::uint32_t kTakeMs = 60'000;
-// A handler that is cancelled by a shutdown has this long to stop before the consumer closes.
-constexpr std::uint32_t kCancelGraceMs = 3'000;
+// A handler that is cancelled by a shutdown has this long to stop before a warning is logged.
+constexpr std::chrono::seconds kCancelGrace{3};
+// The time for the last responses, after the grace or after the last handler, whichever is later.
+constexpr std::chrono::seconds kFinalFlush{1};
 
 Status check(const WorkOptions& options) {
   if (options.concurrency < 1 || options.concurrency > limits::kMaxWorkConcurrency) {
@@ -150,23 +152,33 @@ void Worker::stop(std::optional<Error> failure) {
   turn_free_.notify_all();
 }
 
+// Closing the consumer releases its jobs, so it stays open for as long as a handler runs.
+void Worker::await_handlers(net::Instant cancel_at) {
+  const auto have_returned = [this] { return serving_ == 0; };
+  std::unique_lock lock(mutex_);
+  changed_.wait_until(lock, cancel_at, [this] { return serving_ == 0 || failure_; });
+  if (have_returned()) return;
+  lock.unlock();
+  consumer_->buffer().cancel_for_shutdown();
+  lock.lock();
+  if (changed_.wait_for(lock, kCancelGrace, have_returned)) return;
+  const std::uint32_t running = serving_;
+  lock.unlock();
+  consumer_->post_warning({.code = "shutdown_delayed",
+                           .topic = {},
+                           .message = "the shutdown is waiting for " +
+                                      count_of(running, "cancelled handler") + " to return"});
+  lock.lock();
+  changed_.wait(lock, have_returned);
+}
+
 Status Worker::shut_down() {
+  const net::Instant cancel_at =
+      net::steady_now() + std::chrono::milliseconds(options_.shutdown_timeout_ms);
   consumer_->buffer().stop_intake();
-  bool ended = false;
-  {
-    std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, std::chrono::milliseconds(options_.shutdown_timeout_ms),
-                      [this] { return serving_ == 0 || failure_; });
-    ended = serving_ == 0;
-  }
-  if (!ended) {
-    consumer_->buffer().cancel_for_shutdown();
-    std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, std::chrono::milliseconds(kCancelGraceMs),
-                      [this] { return serving_ == 0; });
-  }
+  await_handlers(cancel_at);
   const std::optional<Error> failure = consumer_->ended();
-  flushed_ = consumer_->close();
+  flushed_ = consumer_->close(std::max(cancel_at + kCancelGrace, net::steady_now()) + kFinalFlush);
   if (failure) return std::unexpected(*failure);
   // Late acknowledgements and rejected outputs have been reported, and their jobs run again.
   const bool unconfirmed = !flushed_ && (flushed_.error().code == ErrorCode::kTimedOut ||

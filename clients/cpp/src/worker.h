@@ -82,6 +82,7 @@ class Worker {
   void pass_turn(const Handler& handler);
   Status start_thread(const Handler& handler);
   void stop(std::optional<Error> failure = {});
+  void await_handlers(net::Instant cancel_at);
   Status shut_down();
   void join_threads();
 

@@ -36,6 +36,7 @@ JobOutput job_output_of(const Json& from) {
 
 Json show_job(const Job& job) {
   std::vector<Header> headers;
+  headers.reserve(job.headers.size());
   for (const JobHeader& header : job.headers) headers.push_back({header.name, header.value});
   return conformance::show(
       Message{.partition = job.partition,
