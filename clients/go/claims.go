@@ -87,6 +87,7 @@ func (b *receiveBuffer) claimsDecided(partition uint32, claims []wire.Claim, rep
 	}
 	b.loseLocks(partition, reply.LostClaims)
 
+	b.note(noticeLockLost, slot.countNeverAcknowledged(reply.FinishedClaims))
 	b.endLocks(partition, reply.FinishedClaims)
 	slot.eachRun(reply.FinishedClaims, func(run *jobRun) { run.cancel(finishedElsewhere()) })
 
@@ -96,6 +97,35 @@ func (b *receiveBuffer) claimsDecided(partition uint32, claims []wire.Claim, rep
 	}
 	slot.eachRun(reply.InvalidClaims, slot.voidRun)
 	b.withdrawAnswers(partition, reply.InvalidClaims, func(AnswerKind) bool { return true })
+}
+
+// repeat queues an answer again that was sent but not confirmed.
+func (s *bufferSlot) repeat(group answerGroup) {
+	s.answers.putBack(group)
+	if s.takesClaims && group.kind == AnswerAcknowledge {
+		for _, r := range group.ranges {
+			s.sentAcks.Add(r)
+		}
+	}
+}
+
+// countNeverAcknowledged counts those of these jobs that are in hand, or whose acknowledgement was never sent. If such
+// a job is finished, it may also have run elsewhere.
+func (s *bufferSlot) countNeverAcknowledged(ranges []wire.Range) (count uint64) {
+	for _, r := range ranges {
+		count += wire.CountOf(s.inHand.Common(r))
+	}
+	jobs := setOf(ranges)
+	for _, group := range s.answers.groups {
+		if group.kind == AnswerAcknowledge {
+			for _, r := range group.ranges {
+				for _, unsent := range s.sentAcks.Others(r) {
+					count += wire.CountOf(jobs.Common(unsent))
+				}
+			}
+		}
+	}
+	return count
 }
 
 func setOf(ranges []wire.Range) (set wire.Set) {
@@ -217,6 +247,11 @@ func (b *receiveBuffer) sendable(partition uint32, kind AnswerKind, r wire.Range
 func (s *bufferSlot) forgetAnswered(group answerGroup) {
 	if group.kind == AnswerExtend {
 		return
+	}
+	if !s.sentAcks.Empty() {
+		for _, r := range group.ranges {
+			s.sentAcks.Remove(r)
+		}
 	}
 	if !s.lost.Empty() {
 		for _, r := range group.ranges {

@@ -189,3 +189,24 @@ func TestAConsumerThatHoldsAJobAndStopsPollingReturnsItsPrefetch(t *testing.T) {
 		q.expect("later", q.confirm(), want)
 	}
 }
+
+func TestAFinishedClaimIsALostLockUnlessItsAcknowledgementWasSent(t *testing.T) {
+	for offset, want := range []string{"0", "1", "1"} {
+		q := newTestWorker(t, false)
+		runs := q.receive(2, 3)
+		q.finishRun(runs[0], answer{kind: AnswerAcknowledge})
+		inFlight, _ := q.takeAnswers(0)
+		q.streamEnded(0, []answerGroup{inFlight}, true)
+		q.finishRun(runs[1], answer{kind: AnswerAcknowledge})
+		q.reopen(wire.StreamOpenReply{FinishedClaims: only(uint64(offset))})
+		q.expect(fmt.Sprint("lost locks of job ", offset), q.takeWork().notices[noticeLockLost], want)
+	}
+}
+
+func TestAJobThatSucceedsAfterAPauseOfTheWorkerIsLogged(t *testing.T) {
+	q := newTestWorker(t, false)
+	run := q.receive(0, 1)[0]
+	q.clock += claimTimeout
+	q.finishRun(run, answer{kind: AnswerAcknowledge})
+	q.expect("unconfirmed locks", q.takeWork().notices[noticeLockUnconfirmed], "1")
+}

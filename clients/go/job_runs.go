@@ -29,6 +29,7 @@ type jobRun struct {
 	partition    uint32
 	offset       uint64
 	appendTimeUs atomic.Int64 // 0 until the job is decoded
+	attempt      uint32       // Only the goroutine that called Work uses it.
 	startedAt    time.Duration
 	context      context.Context // It does not include the time limit.
 	cancel       context.CancelCauseFunc
@@ -141,6 +142,10 @@ func (b *receiveBuffer) finishRun(run *jobRun, given answer) {
 		slot.inHand.Remove(one)
 		slot.forget(one)
 	default:
+		// After a pause of the process, this can precede checkRuns, and the connection may already have ended.
+		if !run.isUnconfirmed && !run.isOverdue && slot.isLockUnconfirmed(run, b.now()) && len(slot.lost.Common(one)) == 0 {
+			b.note(noticeLockUnconfirmed, 1)
+		}
 		run.isAnswered, run.answer = true, given.kind
 		b.answer(given, run.partition, one)
 	}
@@ -154,6 +159,21 @@ func (b *receiveBuffer) drain() {
 	for partition := range b.slots {
 		b.returnReceived(uint32(partition))
 	}
+}
+
+// uncancelledRuns returns the runs whose handlers have neither returned nor been cancelled.
+func (b *receiveBuffer) uncancelledRuns() (runs []*jobRun) {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	now := b.now()
+	for i := range b.slots {
+		for _, run := range b.slots[i].runs {
+			if !run.isAnswered && run.context.Err() == nil && now-run.startedAt < b.worker.timeLimit {
+				runs = append(runs, run)
+			}
+		}
+	}
+	return runs
 }
 
 func (b *receiveBuffer) isDraining() bool {
@@ -186,7 +206,7 @@ func (b *receiveBuffer) checkRuns() [][]wire.Range {
 				continue
 			}
 			running[i] = append(running[i], one)
-			isUnconfirmed := now-max(slot.locksConfirmedAt, run.startedAt) >= claimTimeout
+			isUnconfirmed := slot.isLockUnconfirmed(run, now)
 			if isUnconfirmed && !run.isUnconfirmed { // The job is still claimed, because the server decides.
 				b.note(noticeLockUnconfirmed, 1)
 				if b.keyOrdered {
@@ -197,6 +217,10 @@ func (b *receiveBuffer) checkRuns() [][]wire.Range {
 		}
 	}
 	return running
+}
+
+func (s *bufferSlot) isLockUnconfirmed(run *jobRun, now time.Duration) bool {
+	return now-max(s.locksConfirmedAt, run.startedAt) >= claimTimeout
 }
 
 func (b *receiveBuffer) locksConfirmed(partition uint32) {

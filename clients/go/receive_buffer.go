@@ -62,8 +62,9 @@ type bufferSlot struct {
 	streamRules
 	pipeline
 	endedLocks
-	queue   []*receivedBatches // received, not yet taken
-	answers answerQueue
+	sentAcks wire.Set           // claimed jobs whose acknowledgement is repeated, and may have reached the server already
+	queue    []*receivedBatches // received, not yet taken
+	answers  answerQueue
 	// The newest answers, which are most often about one message after the other. They are looked at
 	// together, when something else happens.
 	newest      wire.Range
@@ -698,7 +699,7 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 	for i := len(unconfirmed) - 1; i >= 0; i-- {
 		isClaimed := slot.takesClaims && unconfirmed[i].kind.isClaimed() && !unconfirmed[i].isRefused
 		if keep && (unconfirmed[i].kind.settles() || isClaimed) {
-			slot.answers.putBack(unconfirmed[i])
+			slot.repeat(unconfirmed[i])
 		} else {
 			b.refuse(partition, unconfirmed[i]) // the message is delivered again by itself
 		}

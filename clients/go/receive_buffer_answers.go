@@ -168,15 +168,12 @@ func (b *receiveBuffer) flushAnswers(ctx context.Context) *Error {
 		for b.failed == nil && b.unconfirmed > 0 && b.confirmed == before {
 			left := time.Until(until)
 			if left <= 0 {
-				reason := ""
-				if b.pauseReason != "" {
-					reason = ": " + b.pauseReason
-				}
-				return fail(ErrTimedOut, "the server did not confirm the acknowledgements of %s within %v%s", counted(b.unconfirmed, "message"), b.options.AnswerTimeout, reason).
-					withRemedy("These messages may be redelivered. Call FlushAnswers again to wait longer.")
+				return b.notConfirmed(b.options.AnswerTimeout)
 			}
-			if _, err := b.await(ctx, left); err != nil {
+			if _, err := b.await(ctx, left); err != nil && b.worker == nil {
 				return err
+			} else if err != nil && b.unconfirmed > 0 { // The time for the worker's shutdown is over.
+				return b.notConfirmed((b.options.AnswerTimeout - time.Until(until)).Round(100 * time.Millisecond))
 			}
 		}
 	}
@@ -193,6 +190,15 @@ func (b *receiveBuffer) flushAnswers(ctx context.Context) *Error {
 			withRemedy("Expect these messages to be redelivered, possibly to another consumer. If processing is slow, raise AckTimeout or call Extend.")
 	}
 	return nil
+}
+
+func (b *receiveBuffer) notConfirmed(waited time.Duration) *Error {
+	reason := ""
+	if b.pauseReason != "" {
+		reason = ": " + b.pauseReason
+	}
+	return fail(ErrTimedOut, "the server did not confirm the acknowledgements of %s within %v%s", counted(b.unconfirmed, "message"), waited, reason).
+		withRemedy("These messages may be redelivered. Call FlushAnswers again to wait longer.")
 }
 
 // ---- Answers to the server; the client's loop ----
@@ -303,7 +309,7 @@ func (b *receiveBuffer) answersRefused(partition uint32, group answerGroup) {
 func (b *receiveBuffer) answersAgain(partition uint32, group answerGroup) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.slots[partition].answers.putBack(group)
+	b.slots[partition].repeat(group)
 }
 
 func (b *receiveBuffer) done(partition uint32, group answerGroup) {

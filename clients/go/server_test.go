@@ -218,6 +218,7 @@ func newTopic(t testing.TB, client *andyx.Client, partitions uint32) string {
 type meddling struct {
 	lacks    uint64        // abilities that are removed from the HelloReply
 	holds    protocol.Body // the first request of this kind, and what follows it, until released; 0: none
+	drops    protocol.Body // requests of this kind, while isDropping is set; 0: none
 	maxFrame uint32        // what the server's hello is made to say; 0: as it is
 	damages  []byte        // of answers, wherever it comes
 }
@@ -233,6 +234,8 @@ type cutter struct {
 	largest  atomic.Uint32 // request, where frames are looked at
 	open     map[net.Conn]struct{}
 	ended    sync.WaitGroup
+
+	isDropping, hasDropped atomic.Bool
 }
 
 func newCutter(t testing.TB, to string, after func() int64) *cutter {
@@ -333,13 +336,18 @@ func (c *cutter) passHello(client, server net.Conn) {
 }
 
 func (c *cutter) passRequests(server, client net.Conn) {
-	for c.holds != 0 || c.maxFrame != 0 {
+	for c.holds != 0 || c.drops != 0 || c.maxFrame != 0 {
 		frame, err := readFrame(client)
 		if err != nil {
 			return
 		}
 		c.largest.Store(max(c.largest.Load(), uint32(len(frame)-4)))
-		held := protocol.GetRootAsFrame(frame[4:], 0).BodyType() == c.holds
+		kind := protocol.GetRootAsFrame(frame[4:], 0).BodyType()
+		if kind == c.drops && c.isDropping.Load() {
+			c.hasDropped.Store(true)
+			continue
+		}
+		held := kind == c.holds
 		if held {
 			<-c.released
 		}

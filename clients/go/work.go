@@ -11,7 +11,8 @@ import (
 const (
 	abilityWorkers     = 1 << 16 // in HelloReply.Abilities
 	maxWorkConcurrency = 10_000
-	cancelledWait      = 3 * time.Second // for handlers to return after Work has cancelled them
+	cancelledWait      = 3 * time.Second         // for handlers to return after Work has cancelled them
+	closeWait          = 3900 * time.Millisecond // from the shutdown timeout to the end of the flush, so that Work returns within 4 s
 )
 
 // WorkOptions configures Client.Work. Fields with a zero value use their defaults.
@@ -62,7 +63,8 @@ func (o *WorkOptions) complete() *Error {
 //
 // When ctx ends, Work takes no more jobs and waits up to ShutdownTimeout for the running ones. It then cancels their
 // handlers, waits up to 3 more seconds, and returns nil once the server has confirmed its acknowledgements. A handler
-// that ignores its context can therefore outlive the call.
+// that ignores its context can therefore outlive the call. If acknowledgements are still unconfirmed 4 seconds after
+// the shutdown timeout, Work returns ErrTimedOut.
 //
 // Work fails if it cannot continue; see Consumer.Poll for these errors. It returns ErrSubscriptionConflict if the
 // subscription is not a queue, and ErrUnsupportedVersion if the servers are older than 0.7.0.
@@ -74,6 +76,7 @@ func (c *Client) Work(ctx context.Context, options WorkOptions, handler func(con
 		return fail(ErrBadArgument, "Work requires a handler")
 	}
 	w := &worker{client: c, options: options, handler: handler, slots: make(chan struct{}, options.Concurrency)}
+	w.interruption = fail(ErrShuttingDown, "the worker is shutting down").withRemedy("Stop processing the job. It is redelivered.")
 	w.open, w.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer w.end(nil)
 	if err := w.subscribe(ctx); w.consumer == nil {
@@ -100,6 +103,7 @@ type worker struct {
 	open           context.Context // It ends if the consumer fails or is closed.
 	end            context.CancelCauseFunc
 	cancelHandlers context.CancelCauseFunc
+	interruption   error // the cause of a cancellation at the shutdown timeout
 }
 
 func isOutage(err error) bool {
@@ -184,6 +188,7 @@ func (w *worker) take(ctx context.Context) (*Job, *jobRun) {
 		return nil, nil
 	}
 	out.run.appendTimeUs.Store(job.AppendTimeUs)
+	out.run.attempt = job.DeliveryCount
 	return job, out.run
 }
 
@@ -221,6 +226,8 @@ func (w *worker) answerFor(ctx context.Context, job *Job, run *jobRun, err error
 	switch {
 	case errors.As(err, &reject):
 		given.kind, outcome = AnswerDeadLetter, "a job was rejected"
+	case context.Cause(ctx) == w.interruption && stack == nil: // shutDown logs it.
+		return answer{kind: AnswerGiveBack}
 	case errors.Is(ctx.Err(), context.Canceled): // The job is not at fault, unlike at its time limit.
 		given, outcome = answer{kind: AnswerGiveBack}, "a job was cancelled"
 		text += " (" + context.Cause(ctx).Error() + ")"
@@ -258,15 +265,22 @@ func (w *worker) encodeOutputs(run *jobRun, outputs []Output) (*outputSet, *Erro
 
 // shutDown waits for the handlers, closes the consumer, and returns the result of Work.
 func (w *worker) shutDown() error {
+	closing, cancel := context.WithDeadline(context.Background(), time.Now().Add(w.options.ShutdownTimeout).Add(closeWait))
+	defer cancel()
 	w.consumer.impl.buffer.drain()
 	running := w.awaitHandlers(w.open, w.options.Concurrency, w.options.ShutdownTimeout)
-	w.cancelHandlers(fail(ErrShuttingDown, "the worker is shutting down").withRemedy("Stop processing the job. It is redelivered."))
-	if w.awaitHandlers(context.Background(), running, cancelledWait) > 0 {
+	interrupted := w.consumer.impl.buffer.uncancelledRuns()
+	w.cancelHandlers(w.interruption)
+	for _, run := range interrupted {
+		w.client.core.logger().Warn("andyx: a job was cancelled by the shutdown", "code", "job_interrupted", "topic", w.consumer.impl.topic,
+			"subscription", w.options.Subscription, "partition", run.partition, "offset", run.offset, "attempt", run.attempt)
+	}
+	if w.awaitHandlers(closing, running, cancelledWait) > 0 {
 		w.client.core.logger().Warn("andyx: the worker has stopped although some handlers are still running, so their jobs will run again",
 			"code", "jobs_abandoned", "topic", w.consumer.impl.topic, "subscription", w.options.Subscription)
 	}
 	failure := context.Cause(w.open)
-	if err := w.consumer.Close(context.Background()); failure == nil {
+	if err := w.consumer.Close(closing); failure == nil {
 		return err
 	}
 	return failure

@@ -6,6 +6,7 @@ import asyncio
 import dataclasses
 import functools
 import logging
+import math
 import random
 import secrets
 import time
@@ -54,6 +55,7 @@ _DEFAULT_CREDIT_MESSAGES = 1_000_000
 _MAX_REASON_BYTES = 512
 _MAX_BUFFERED_SECONDS = 0.2  # until a prefetched message of a queue returns for another consumer
 _MAX_IDLE_SECONDS = 10  # since the last attempt to receive, for a consumer that holds a job
+_DETACH_SECONDS = 5
 _LIST_SECONDS = 1  # for a request that only serves a warning
 _CONTROL_SECONDS = 0.5  # the period of `_apply_controls`
 _PAUSE_WARNING_SECONDS = 30
@@ -196,6 +198,7 @@ class Consumer:
         self._ack_timeout_ms = options.ack_timeout_ms  # of the stream that was opened last
         self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
         self._unreported: Error | None = None  # for the next `flush_answers`
+        self._close_by = math.inf  # No flush or detachment waits beyond this monotonic time.
         self._output_bytes = 0  # an upper bound on the unconfirmed outputs
         self._next_pause_warning = 0.0
         self._next_output_warning = 0.0
@@ -756,12 +759,13 @@ class Consumer:
                 left.pop()
             elif self._ended is not None:
                 raise again(self._ended)
-            elif time.monotonic() < since + seconds:
-                await self._answers_settle(since + seconds - time.monotonic())
+            elif time.monotonic() < (until := min(since + seconds, self._close_by)):
+                await self._answers_settle(until - time.monotonic())
             elif (settled_at := max(inbox.settled_at for inbox in self._inboxes)) > since:
                 since = settled_at  # Retries also end the wait above, but they are not progress.
             else:
                 count = sum(inbox.unconfirmed for inbox in left)
+                seconds = min(seconds, round(time.monotonic() - since, 1))
                 last = self._cluster.why_away(0) or self._last_error
                 away = "" if self._complete else f"; last error: {last.code}: {last.message}"
                 for stream in self._streams.values():
@@ -1009,6 +1013,9 @@ class Consumer:
 
     async def _detach(self) -> None:
         """So that the next consumer finds the subscription free."""
+        seconds = min(_DETACH_SECONDS, self._close_by - time.monotonic())
+        if seconds <= 0:
+            return  # `abandon` does the same without waiting.
         self._drop_streams()
         coordinator = self._coordinator
         if coordinator is None or not coordinator.up:
@@ -1016,7 +1023,7 @@ class Consumer:
         fields = self._attachment_fields()
         self._forget_coordinator()
         try:
-            await asyncio.wait_for(coordinator.ask("Unsubscribe", fields), 5)
+            await asyncio.wait_for(coordinator.ask("Unsubscribe", fields), seconds)
         except (Error, asyncio.TimeoutError):  # it ends with the connection
             pass
 

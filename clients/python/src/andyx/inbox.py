@@ -246,6 +246,8 @@ class JobNews(enum.Enum):
     """Their locks have ended, but an acknowledgement can still count."""
     FINISHED = enum.auto()
     """They have succeeded elsewhere."""
+    OVERTAKEN = enum.auto()
+    """They were finished elsewhere while this consumer had no stream, and may have run twice."""
     VOID = enum.auto()
     """Their offsets may belong to other jobs now, so they must get no response."""
 
@@ -532,6 +534,15 @@ class Inbox:
         self._drop_unsent(ranges, _LOCK_KINDS)
         return self.jobs.lose(ranges)
 
+    def never_acknowledged(self, ranges: list[Range]) -> list[int]:
+        """Returns those of these jobs that are in hand, or whose acknowledgement was never sent."""
+        self.note()
+        offsets = list(select(self.jobs.locked, ranges))
+        for answers in self.answers:
+            if answers.kind is AnswerKind.ACKNOWLEDGE and not answers.attempts:
+                offsets += select(select(answers.claims, answers.ranges), ranges)
+        return offsets
+
     def finished_elsewhere(self, ranges: list[Range]) -> list[int]:
         """Gives back the prefetched ones of these jobs, and returns those that are in hand."""
         self.note()
@@ -758,7 +769,8 @@ class Inbox:
             self.unconfirmed_retries += count
         last = (
             self.answers[-1]
-            if self.answers and not outputs and not self.answers[-1].outputs
+            if self.answers
+            and not (outputs or self.answers[-1].outputs or self.answers[-1].attempts)
             else None
         )
         if last is not None and (last.kind, last.delay_ms, last.reason) == (kind, delay_ms, reason):

@@ -155,7 +155,9 @@ class PartitionStream:
         if lost:
             self._report(JobNews.LOST, inbox.locks_lost(lost))
         if finished:
-            self._report(JobNews.FINISHED, inbox.locks_lost(finished))
+            overtaken = inbox.never_acknowledged(finished)
+            inbox.locks_lost(finished)
+            self._report(JobNews.OVERTAKEN, overtaken)
         if invalid:
             self._report(JobNews.VOID, inbox.claims_invalid(invalid))
 

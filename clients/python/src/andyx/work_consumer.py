@@ -108,8 +108,12 @@ class WorkConsumer(Consumer):
             inbox.answer(kind, [(offset, offset)], delay_ms, reason)
             self.work_due(inbox)
 
-    def drain(self) -> None:
-        """Gives back the prefetched jobs and all that arrive later, and grants no more credit."""
+    def drain(self, close_within_seconds: float) -> None:
+        """Gives back the prefetched jobs and all that arrive later, and grants no more credit.
+
+        `close` stops waiting for the server when this much time has passed from now.
+        """
+        self._close_by = time.monotonic() + close_within_seconds
         self._is_draining = True
         self._stream_opens = None
         for inbox in self._inboxes:

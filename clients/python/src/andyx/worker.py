@@ -27,6 +27,8 @@ _EXTEND_SECONDS = 1.0
 _EXTENSIONS_PER_ACK_TIMEOUT = 4
 _LOCK_SECONDS = 5.0  # how long the server keeps the jobs of a worker that has lost its stream
 _GRACE_SECONDS = 3.0  # for cancelled handlers, and for the flush after an interruption
+# From the shutdown timeout to the end of the flush. The margin covers the delay in noticing `stop`.
+_CLOSE_SECONDS = 4.0 - 2 * _CHECK_SECONDS
 
 _log = logging.getLogger("andyx")
 
@@ -88,6 +90,7 @@ class Worker:
         self._changed = asyncio.Event()  # A condition of `_wait_until` may hold.
         self._has_ended = False  # The consumer cannot continue.
         self._is_interrupted = False
+        self._extended_at = time.monotonic()
         self._failure: BaseException | None = None
         consumer.on_news = self._apply_news
 
@@ -144,10 +147,12 @@ class Worker:
     async def _shut_down(self) -> None:
         consumer, seconds = self._consumer, self._options.shutdown_timeout_ms / 1000
         if not self._has_ended:
-            consumer.drain()
+            consumer.drain(seconds + _CLOSE_SECONDS)
         await self._wait_until(lambda: self._is_interrupted or not self._runs, seconds)
         for job, run in self._runs.items():
             run.is_unwanted = run.is_unwanted or not run.is_overdue
+            if not job.cancelled.is_set():
+                self._warn("job_interrupted", run, "was cancelled by the shutdown")
             self._handlers.cancel(job)
         await self._wait_until(lambda: not self._runs, _GRACE_SECONDS)
         if self._runs:
@@ -194,6 +199,7 @@ class Worker:
         if run is None:  # The worker has stopped without it.
             return
         if not run.is_void:
+            self._warn_if_paused(run, time.monotonic())
             if failure is not None:
                 self._failed(run, failure)
             elif job.outputs:
@@ -261,16 +267,16 @@ class Worker:
     # ---- Locks ----
 
     async def _supervise(self) -> None:
-        extended_at = time.monotonic()
         while True:
             period = self._consumer.ack_timeout_ms / 1000 / _EXTENSIONS_PER_ACK_TIMEOUT
             period = min(period or _EXTEND_SECONDS, _EXTEND_SECONDS)
-            await asyncio.sleep(min(extended_at + period - time.monotonic(), _CHECK_SECONDS))
+            due = self._extended_at + period
+            await asyncio.sleep(min(due - time.monotonic(), _CHECK_SECONDS))
             now = time.monotonic()
             self._cancel_overdue(now)
-            if now >= extended_at + period:
-                extended_at = now
+            if now >= due:
                 self._extend(now, period)
+                self._extended_at = now
 
     def _cancel_overdue(self, now: float) -> None:
         limit = self._options.time_limit_ms / 1000
@@ -288,6 +294,7 @@ class Worker:
         by_partition: dict[int, dict[int, Job]] = {}
         for job, run in self._runs.items():
             if not run.is_overdue and not run.is_void:
+                self._warn_if_paused(run, now)
                 by_partition.setdefault(run.message.partition, {})[run.message.offset] = job
         for partition, jobs in by_partition.items():
             unconfirmed_seconds = self._consumer.extend_running(partition, list(jobs))
@@ -296,6 +303,17 @@ class Worker:
                 for job in jobs.values():
                     if now - self._runs[job].started + period >= _LOCK_SECONDS:
                         self._lock_in_doubt(job, self._runs[job])
+
+    def _warn_if_paused(self, run: _Run, now: float) -> None:
+        """After a pause, an acknowledgement can be sent on a connection that has already ended.
+
+        A finished claim then no longer shows whether the job has also run elsewhere.
+        """
+        seconds = now - max(run.started, self._extended_at)
+        if seconds >= _LOCK_SECONDS and not run.is_in_doubt:
+            run.is_in_doubt = True
+            what = f"may have lost its lock: the worker was paused for {seconds:.0f} s"
+            self._warn("lock_lost", run, what)
 
     def _lock_in_doubt(self, job: Job, run: _Run) -> None:
         if not run.is_in_doubt:
@@ -308,10 +326,11 @@ class Worker:
         if news is JobNews.LOST and not self._consumer.is_key_ordered:
             return  # The handler continues, and the first success counts.
         affected = set(offsets)
+        is_finished = news in (JobNews.FINISHED, JobNews.OVERTAKEN)
         for job, run in self._runs.items():
             if run.message.partition == partition and run.message.offset in affected:
                 run.is_void = run.is_void or news is JobNews.VOID
-                run.is_unwanted = run.is_unwanted or news is JobNews.FINISHED
+                run.is_unwanted = run.is_unwanted or is_finished
                 self._handlers.cancel(job)
 
 
