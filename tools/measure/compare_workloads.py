@@ -97,6 +97,7 @@ WORKLOADS = (
     Work("http-64", Kind.HTTP, "64 such callers", callers=64),
     Work("backlog", Kind.BACKLOG, "one default Go consumer reads a backlog and acknowledges each message"),
     Work("workers-8", Kind.WORKERS, "8 Go workers with a prefetch of 10 do the same", connections=8, prefetch=10),
+    Work("jobs-8", Kind.WORKERS, "8 Go workers run empty jobs with default settings", connections=8),
     Work("key-get-64", Kind.KEY_GET, "64 callers share one Go client, and get random ones of 10,000 keys", callers=64),
     Work("key-put-64", Kind.KEY_PUT, "each of them updates its own keys, if they have the expected version", callers=64),
     Work("key-put-plain-64", Kind.KEY_PUT_PLAIN, "the same without conditions", callers=64),

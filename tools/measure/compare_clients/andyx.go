@@ -110,11 +110,26 @@ func (c *andyXConnection) subscribe(ctx context.Context, subscription string) er
 	if c.options.prefetch > 0 {
 		spec.Type, spec.Mode = andyx.SubscriptionShared, andyx.SubscriptionNonresilient
 	}
+	if c.runsJobs() {
+		spec.Type = andyx.SubscriptionQueue
+	}
 	_, err := c.client.Admin().CreateSubscription(ctx, c.options.name, subscription, spec)
 	return err
 }
 
+// runsJobs reports whether several workers share the backlog with default settings.
+func (c *andyXConnection) runsJobs() bool {
+	return c.options.connections > 1 && c.options.prefetch == 0
+}
+
 func (c *andyXConnection) consume(ctx context.Context, subscription string, handle func([]byte)) error {
+	if c.runsJobs() {
+		return c.client.Work(ctx, andyx.WorkOptions{Topic: c.options.name, Subscription: subscription},
+			func(_ context.Context, job *andyx.Job) error {
+				handle(job.Payload)
+				return nil
+			})
+	}
 	options := andyx.ConsumerOptions{Topic: c.options.name, Subscription: subscription}
 	if c.options.prefetch > 0 {
 		options.Type, options.Mode = andyx.SubscriptionShared, andyx.SubscriptionNonresilient
