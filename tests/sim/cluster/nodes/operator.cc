@@ -74,7 +74,7 @@ bool Operator::end_late_drains() {
   return has_found;
 }
 
-void Operator::await_no_problems(bool has_backlogs) {
+void Operator::await_no_problems(bool has_backlogs, bool changes_partitioners) {
   cluster_.await("problem-remains", [&]() -> std::string {
     end_late_drains();
     const auto listed = admin_.problems();
@@ -85,6 +85,9 @@ void Operator::await_no_problems(bool has_backlogs) {
           kind.origin == server::ProblemOrigin::kSurvey && !problem.topic.empty();
       // It lasts for five minutes, and several workloads let locks expire.
       if (problem.code == "locks_expiring") continue;
+      // It lasts for a day, and producers use the previous setting until they refresh their
+      // metadata.
+      if (changes_partitioners && problem.code == "partitioner_mismatch") continue;
       if (!kind.is_loss && !(has_backlogs && is_backlog) && !awaits_operator(problem.summary))
         return problem.id + ": " + problem.summary;
     }

@@ -22,7 +22,7 @@ class Operator {
   // any.
   bool end_late_drains();
   // Waits until only losses are listed. With `has_backlogs`, the workloads have left messages.
-  void await_no_problems(bool has_backlogs);
+  void await_no_problems(bool has_backlogs, bool changes_partitioners = false);
   // Creates and deletes a topic.
   void change_metadata();
   void create_topic(const std::string& name, std::uint32_t partitions);

@@ -1,5 +1,7 @@
 #include "tests/sim/cluster/scenario.h"
 
+#include <algorithm>
+
 #include "protocol/net/threads.h"
 #include "tests/sim/cluster/kafka/main_probe.h"
 #include "tests/sim/cluster/nodes/choices.h"
@@ -67,7 +69,8 @@ void Scenario::run(Time duration) {
   for (Process* process : clients_.processes()) process->kill();
   cluster_.await("replicas-differ", [this] { return logs_.find_difference(); });
   cluster_.await("leaked-log", [this] { return logs_.find_leak(); });
-  operator_->await_no_problems(choices_.plan.features.empty() || workloads_.size() > 1);
+  operator_->await_no_problems(choices_.plan.features.empty() || workloads_.size() > 1,
+                               std::ranges::count(choices_.plan.features, "partitioners") > 0);
   inject_each(Timing::kFinal);
   operator_->change_metadata();
   const auto disaster = std::ranges::find(choices_.faults, Timing::kDisaster, &FaultKind::timing);
