@@ -108,8 +108,8 @@ class DueJobs {
     bool covers(DueKey row) const { return row.offset >= end || row <= position; }
   };
   const Ranges& ranges() const {
-    static const Ranges kNone;
-    return ranges_ ? *ranges_ : kNone;
+    static const Ranges none;
+    return ranges_ ? *ranges_ : none;
   }
   Ranges& make_ranges();
 

@@ -69,8 +69,8 @@ class RetryQueue {
     DeadLetterRounds dead;
   };
   const Rare& rare() const {
-    static const Rare kNone;
-    return rare_ ? *rare_ : kNone;
+    static const Rare none;
+    return rare_ ? *rare_ : none;
   }
   Rare& make_rare();
   void note_deadline(TimeUs due_us);

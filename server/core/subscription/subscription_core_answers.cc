@@ -128,7 +128,7 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
                 "Use a shorter delay, or produce the message again as a delayed message.");
   const Offset delivered = next_fresh();
   const bool others_hold = locks_.held().offsets() > from->held && kind != AnswerKind::expired &&
-                           !(from->is_worker && kind == AnswerKind::extend);
+                           (!from->is_worker || kind != AnswerKind::extend);
   std::size_t ahead = 0;
   for (const OffsetRange& range : ranges) {
     if (range.first > range.last)

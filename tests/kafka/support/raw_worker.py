@@ -57,7 +57,10 @@ class RawWorker:
         """Returns the ranges of the claims that the server has not accepted."""
         opened = self.responses[3]
         fields = {"lost": 8, "finished": 9, "invalid": 10}
-        return {name: list(opened.structs(field, frames.RANGE)) for name, field in fields.items()}
+        return {
+            name: [(first, last) for first, last in opened.structs(field, frames.RANGE)]
+            for name, field in fields.items()
+        }
 
     def close(self) -> None:
         self._input.close()

@@ -92,7 +92,8 @@ bool fill_queue(const Fault& fault) {
 
 bool run_long_job(const Fault& fault) {
   StalledTopic topic(fault, 0);
-  fault.cluster.await("problem-remains", [&] { return topic.has("consumer_stalled") ? "an earlier stall" : ""; });
+  fault.cluster.await("problem-remains",
+                      [&] { return topic.has("consumer_stalled") ? "an earlier stall" : ""; });
   std::stop_source shutdown;
   const auto run = [&](const client::Job& job, const std::stop_token&) {
     const bool is_reported = eventually(150 * kSecond, [&] {
