@@ -162,7 +162,7 @@ func (a *accumulator) add(ctx context.Context, m *OutMessage, done func(Delivere
 		}
 		slot.promises = append(slot.promises, promise{uint32(slot.builder.Count() - 1), own, done})
 	}
-	if m.Partition.number == 0 && m.Key == nil {
+	if m.Partition.number == 0 && m.Key == nil && m.MessageID == nil {
 		// The caller of a single message can resume before its batch counts as acknowledged.
 		isAlone := before == 0 && len(a.unsealed) == 1 && a.inFlight <= 1 && a.window.hasRoom()
 		if isAlone && len(m.Payload) <= maxSingleBytes {
@@ -324,6 +324,9 @@ func (a *accumulator) partitionFor(m *OutMessage) (uint32, *Error) {
 	}
 	if m.Key != nil {
 		return a.partitioner.PartitionOf(m.Key, count), nil
+	}
+	if m.MessageID != nil { // only the partition that has stored an id recognizes it
+		return batch.PartitionOfKey(m.MessageID, count), nil
 	}
 	return a.nextInTurn(), nil
 }

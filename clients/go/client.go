@@ -80,6 +80,7 @@ type core struct {
 	options    ClientOptions
 	tls        *tlsFiles // nil: without
 	byPath     bool
+	hasJWTFile bool
 	loop       *loop
 	cluster    *cluster
 	backoff    backoff
@@ -157,9 +158,11 @@ func newCore(options ClientOptions) (*core, *Error) {
 			servers = append(servers, address)
 		}
 	}
-	if _, err := options.Credentials.read(); err != nil {
-		return nil, err
+	proof, invalid := options.Credentials.read()
+	if invalid != nil {
+		return nil, invalid
 	}
+	c.hasJWTFile = options.Credentials.TokenFile != "" && proof.bearer != ""
 	if options.TLS.Enabled {
 		var err *Error
 		if c.tls, err = loadTLSFiles(options.TLS); err != nil {

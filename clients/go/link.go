@@ -357,6 +357,10 @@ func (l *link) lost(attempt uint64, reason *Error) {
 	if l.attempt != attempt || l.ended {
 		return
 	}
+	// A rejected JWT from a file counts as an outage, because the file may still be renewed.
+	if reason.Code == ErrUnauthorized && l.core.hasJWTFile && l.core.cluster.connected {
+		reason = fail(ErrConnectionLost, "waiting for a new token in the token file: %s", reason.Message).withRemedy(reason.Remedy)
+	}
 	l.drop()
 	l.failures++
 	l.notBefore = l.core.loop.now() + l.core.backoff.after(l.failures, &l.core.random)

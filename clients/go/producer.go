@@ -136,7 +136,7 @@ type OutMessage struct {
 	// MessageID makes the server store the message only once within the topic's deduplication window. If the topic
 	// has no window, the id is ignored and the producer logs a warning. Nil means no id.
 	MessageID []byte
-	// Partition overrides the default choice, which is by key, or round-robin if there is no key.
+	// Partition overrides the default choice, which is by Key, otherwise by MessageID, and otherwise round-robin.
 	Partition FixedPartition
 	// TTL makes subscriptions skip the message after this time, counted from when it is sent or due. It replaces the
 	// header andyx-expires. 0 means no TTL.

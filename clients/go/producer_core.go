@@ -7,6 +7,9 @@ import (
 // So often it is asked where the main is, for as long as it doesn't answer, in each Doubt.
 const looksWhileDoubting = 4
 
+// A partition forgets a producer after an idle day, and then cannot recognize a resent batch.
+const renewAfterIdleMs = 20 * 3_600_000
+
 type coreConfig struct {
 	maxInFlight       int
 	idempotent        bool
@@ -114,6 +117,9 @@ func (c *producerCore) add(now int64) {
 		return
 	}
 	if len(c.entries) == 0 {
+		if c.firstID > 0 && now >= c.lastProgress+renewAfterIdleMs {
+			c.wantReopen()
+		}
 		c.lastProgress = now
 	}
 	c.entries = append(c.entries, coreEntry{})

@@ -206,3 +206,16 @@ func TestAFencedProducerStops(t *testing.T) {
 		t.Errorf("%+v", actions)
 	}
 }
+
+func TestAnIdleProducerRenewsItsIDBeforeThePartitionForgetsIt(t *testing.T) {
+	const hourMs = 3_600_000
+	core := newProducerCore(coreConfig{maxInFlight: 1, idempotent: true, deliveryTimeoutMs: 1000, doubtMs: 1000})
+	core.linkUp(0, 0)
+	for id, hour := range []int64{100, 119, 142} {
+		core.add(hour * hourMs)
+		if renews := core.awaitsIdentity(); renews != (hour == 142) {
+			t.Fatalf("hour %d: renews is %v", hour, renews)
+		}
+		core.answered(uint64(id), &wire.ProduceReply{}, nil, nil, hour*hourMs)
+	}
+}

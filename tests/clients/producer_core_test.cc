@@ -386,6 +386,20 @@ TEST_CASE("an identity is awaited from reopen until it is there, and not a secon
   CHECK_FALSE(core.awaits_identity());
 }
 
+TEST_CASE("an idle producer renews its id before the partition forgets it") {
+  constexpr std::uint64_t kHourMs = 3'600'000;
+  auto core = connected();
+  core.add(100 * kHourMs);
+  core.answered(0, Core::Success{}, 100 * kHourMs);
+  core.add(119 * kHourMs);
+  core.answered(1, Core::Success{}, 119 * kHourMs);
+  CHECK(actions_of(core) == "send 0, stored 0, send 1, stored 1");
+  core.add(142 * kHourMs);
+  CHECK(actions_of(core) == "reopen");
+  core.reopened(142 * kHourMs);
+  CHECK(actions_of(core) == "send 2");
+}
+
 TEST_CASE("a full disk is told at once, as what it is") {
   auto core = connected();
   for (int i = 0; i < 3; ++i) core.add(0);

@@ -269,8 +269,9 @@ void add_produce(CLI::App& parent, Produce& produce, Chosen& chosen) {
       ->type_name("NAME")
       ->needs("--encode");
   add_number<std::uint32_t>(app, "-p,--partition", produce.partition, "P",
-                            "Send all messages to this partition (default: by key, or in turn)", 0,
-                            limits::kMaxPartitionsPerTopic - 1);
+                            "Send all messages to this partition (default: by key, by message id, "
+                            "or in turn)",
+                            0, limits::kMaxPartitionsPerTopic - 1);
   app.add_flag("--dry-run", produce.dry_run,
                "Print the key and payload of each message, and send nothing");
   add_header_option(app, produce.headers, "Add a header to all messages; can be repeated");

@@ -132,7 +132,7 @@ Status BatchAccumulator::add_and_decide(std::unique_lock<std::mutex>& lock,
   if (!std::exchange(slot.unsealed, true)) unsealed_.push_back(*partition);
   const auto now_bytes = slot.builder.size_bytes();
   charge(slot, now_bytes - slot.charged_bytes, callback);
-  if (!message.partition && !message.key) advance_turn(slot, message);
+  if (!message.partition && !message.key && !message.message_id) advance_turn(slot, message);
   slot.decide_at_bytes =
       now_bytes +
       std::min(kDecideEveryBytes, options_.batch_bytes - now_bytes % options_.batch_bytes);
@@ -203,7 +203,10 @@ Result<std::uint32_t> BatchAccumulator::partition_for(const OutMessage& message)
     if (*message.partition < count) return *message.partition;
     return no_such_partition(topic_, *message.partition, count);
   }
-  return message.key ? batch::partition_of_key(*message.key, count, partitioner_) : next_in_turn();
+  if (message.key) return batch::partition_of_key(*message.key, count, partitioner_);
+  // Only the partition that has stored an id recognizes it.
+  if (message.message_id) return batch::partition_of_key(*message.message_id, count);
+  return next_in_turn();
 }
 
 // A batch that is open is filled. None is begun where a partition, whose main is away or slow, has

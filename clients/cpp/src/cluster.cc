@@ -365,8 +365,10 @@ void Cluster::link_down(NodeLink& link, const Error& reason) {
       (reason.code == ErrorCode::kNotEncrypted || reason.code == ErrorCode::kWrongCluster) &&
       options_.servers.size() > 1;
   if (!on_ready_) warn_of_other_cluster(link.address(), reason);
-  if (!reason.retriable() && reason.code != ErrorCode::kUnreachable && !others_may_do)
-    ready(std::unexpected(reason));
+  // Only a client that has started waits for its token file to be renewed.
+  const Error failure = link.last_failure().value_or(reason);
+  if (!failure.retriable() && failure.code != ErrorCode::kUnreachable && !others_may_do)
+    ready(std::unexpected(failure));
   if (on_ready_) fail_start_if_only_other_clusters_respond();
   // Other nodes know the same users. What was refused on a living connection is found out again.
   if (reason.code == ErrorCode::kUnauthorized) {

@@ -17,6 +17,17 @@ std::uint32_t until_doubted_ms(const LinkOptions& options) {
   return std::min(options.doubt_ms, options.ping_timeout_ms);
 }
 
+// A rejected JWT from a file counts as an outage, because the file may still be renewed.
+Error reason_for_users(const LinkOptions& options, Error reason) {
+  const auto& credentials = options.credentials;
+  if (reason.code != ErrorCode::kUnauthorized || !credentials || !credentials->renew ||
+      credentials->mechanism != link::kBearer)
+    return reason;
+  return {.code = ErrorCode::kConnectionLost,
+          .message = "waiting for a new token in the token file: " + reason.message,
+          .specific_remedy = std::string(reason.remedy())};
+}
+
 }  // namespace
 
 NodeLink::NodeLink(net::Loop& loop, net::Address address, const LinkOptions& options)
@@ -105,7 +116,8 @@ void NodeLink::went_down(const Error& reason) {
   streams_.clear();
   attachments_.clear();
   last_failure_ = reason;
-  for_each_user([&](LinkUser& user) { user.link_down(*this, reason); });
+  const Error reported = reason_for_users(options_, reason);
+  for_each_user([&](LinkUser& user) { user.link_down(*this, reported); });
   if (!users_.empty()) connect_again();
 }
 

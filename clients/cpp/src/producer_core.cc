@@ -10,6 +10,8 @@ namespace andyx::client {
 namespace {
 
 constexpr std::uint64_t kLooksPerDoubt = 4;  // asked so often while it goes on
+// A partition forgets a producer after an idle day, and then cannot recognize a resent batch.
+constexpr std::uint64_t kRenewAfterIdleMs = 20ULL * 3'600'000;
 
 }  // namespace
 
@@ -25,7 +27,10 @@ void ProducerCore::add(std::uint64_t now_ms) {
     actions_.emplace_back(Failed{first_id_++, *dead_, Storedness::kNotStored});
     return;
   }
-  if (entries_.empty()) last_progress_ms_ = now_ms;
+  if (entries_.empty()) {
+    if (first_id_ > 0 && now_ms >= last_progress_ms_ + kRenewAfterIdleMs) want_reopen();
+    last_progress_ms_ = now_ms;
+  }
   entries_.emplace_back();
   pump(now_ms);
 }

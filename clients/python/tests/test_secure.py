@@ -1,5 +1,6 @@
 """Encrypted connections, users and tokens, against a server that wants all of them."""
 
+import asyncio
 import base64
 import json
 import subprocess
@@ -7,7 +8,7 @@ import time
 
 import pytest
 from conftest import Server, condition, coroutine
-from harness.process import SERVER
+from harness.process import CLI, SERVER
 
 import andyx
 
@@ -123,6 +124,54 @@ async def test_tokens_of_an_identity_provider_are_sent_and_renewed_from_their_fi
                 await producer.send(b"1")
                 assert client._cluster._control is connection and connection.up
     finally:
+        server.close()
+
+
+@coroutine
+async def test_clients_continue_when_their_token_file_is_renewed_late(tmp_path):
+    """andyx-cli represents the C++ client."""
+    make_identity_provider(tmp_path)
+    flags = ["--jwt-keys", tmp_path / "keys", "--jwt-issuer", "i"]
+    server = Server(tmp_path, "--require-auth", *flags)
+    file, admin = tmp_path / "token", str(tmp_path / "data/admin.sock")
+
+    def write_token(seconds):
+        claims = {"sub": "ann", "iss": "i", "exp": int(time.time()) + seconds}
+        (tmp_path / "next").write_text(signed_token(tmp_path, claims))
+        (tmp_path / "next").replace(file)
+
+    cli = None
+    try:
+        async with andyx.connect(admin) as owner:
+            await owner.admin.users.create("ann", grants=[andyx.Grant("*", administer=True)])
+        write_token(1_000)
+        async with andyx.connect(server.address, token_file=str(file)) as client:
+            async with client.producer("t") as producer:
+                await producer.send(b"before")
+                consume = "consume", "t", "-s", "cli", "--from", "earliest", "--count", "2"
+                cli = await asyncio.create_subprocess_exec(
+                    CLI, "--server", server.address, "--token-file", file, *consume, stdout=-1
+                )
+                assert await cli.stdout.readline() == b"before\n"
+                consumer = await client.subscribe("t", "python", start=andyx.LATEST)
+                write_token(-100)
+                server.stop()
+                server.start()
+                sent = asyncio.ensure_future(producer.send(b"after"))
+                links = client._cluster._links.values()
+                await condition(lambda: any("expired" in str(each.failure) for each in links))
+                # Both clients must outlast several rejections.
+                assert not (await asyncio.wait([sent], timeout=3))[0]
+                write_token(1_000)
+                await sent
+                assert (await consumer.receive()).payload == b"after"
+                await consumer.close()
+                assert await cli.stdout.read() == b"after\n"
+                assert await cli.wait() == 0
+    finally:
+        if cli is not None and cli.returncode is None:
+            cli.kill()
+            await cli.wait()
         server.close()
 
 

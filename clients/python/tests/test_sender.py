@@ -258,3 +258,13 @@ async def test_a_batch_in_flight_during_a_lossy_failover_is_not_stored():
     owner.reconnect()
     owner.connection.refuse(0, "acknowledged_lost")
     assert owner.outcomes == [(b"0", 0), (b"1", "not_stored")]
+
+
+@coroutine
+async def test_an_idle_producer_renews_its_id_before_the_partition_forgets_it():
+    owner = Owner()
+    for index, idle_hours in enumerate([19, 23, 0]):
+        owner.send(b"x")
+        owner.connection.answer(index, offset=index)
+        owner.sender._last_progress -= idle_hours * 3_600
+    assert owner.connection.sequences() == [(0, 0), (0, 1), (1, 0)]

@@ -136,6 +136,8 @@ def connect(
         backoff_min_ms,
         backoff_max_ms,
     )
+    if token_file and options.connection.credentials is not None:
+        options.has_jwt_file = options.connection.credentials().mechanism == "OAUTHBEARER"
     at_least_one = (1, checks.MOST_MS)
     names = ("connect_timeout_ms", "request_timeout_ms", "ping_timeout_ms", "doubt_ms")
     limits = dict.fromkeys((*names, "backoff_min_ms", "backoff_max_ms"), at_least_one)

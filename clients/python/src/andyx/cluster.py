@@ -34,6 +34,7 @@ class ClusterOptions:
     request_timeout_ms: int
     backoff_min_ms: int
     backoff_max_ms: int
+    has_jwt_file: bool = False
     was_connected: bool = False
     abilities: int = 0
     """The bits of HelloReply.abilities that any node has announced."""
@@ -126,6 +127,11 @@ class Link:
             self.failure = reason
             if options.was_connected:
                 self.warn_of_other_cluster(reason)
+            if reason.code == "unauthorized" and options.has_jwt_file and options.was_connected:
+                # This counts as an outage, because the file may still be renewed.
+                text = f"waiting for a new token in the token file: {reason.message}"
+                self.failure = error("unreachable", text, remedy=reason.remedy)
+                raise self.failure from reason
             raise
         self._failures = 0
         self.failure = None

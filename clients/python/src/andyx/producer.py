@@ -435,6 +435,8 @@ class Producer:
             kafka_hash = KAFKA_HASHES.get(self._metadata.partitioner)
             key_hash = extras.key_hash if kafka_hash is None else kafka_hash(extras.key or b"")
             partition = key_hash % len(self._senders)
+        elif message_id:  # only the partition that has stored an id recognizes it
+            partition = extras.message_id_hash % len(self._senders)
         else:
             partition = self._take_turn(payload)
         return extras, partition

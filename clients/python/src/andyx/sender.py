@@ -25,6 +25,8 @@ from .values import Acks, Compression, Delivered
 MOST_IN_FLIGHT = 10  # as many batches as a partition remembers of a producer
 
 _LOOKS_PER_DOUBT = 4
+# A partition forgets a producer after an idle day, and then cannot recognize a resent batch.
+_RENEW_AFTER_IDLE_SECONDS = 20 * 3_600
 _U8, _U32, _U64, _I64 = map(struct.Struct, ("<B", "<I", "<Q", "<q"))
 _NOTHING_ACKED = 0, 0, 0
 _NOT_MINE = ("unknown_producer", "sequence_reused", "out_of_sequence")
@@ -143,7 +145,10 @@ class PartitionSender:
     def add(self, batch: OutBatch) -> None:
         """The next batch."""
         if not self._entries:
-            self._last_progress = self._loop.time()
+            now = self._loop.time()
+            if self._last_progress and now >= self._last_progress + _RENEW_AFTER_IDLE_SECONDS:
+                self._want_identity()
+            self._last_progress = now
         self._entries.append(batch)
         if self._dead is not None:
             self._fail(batch, self._dead, False)
