@@ -94,12 +94,12 @@ groups:
           summary: "{{ $labels.instance }} has corrupt data that has not been restored from another replica"
           action: "Run andyx-cli topic describe TOPIC to see which messages are lost, and replace the disk."
       - alert: AndyXConsumersBehind
-        expr: max by (topic, subscription) (andyx_subscription_lag_seconds{job="andyx"}) > 600
+        expr: max by (topic, subscription) (andyx_subscription_lag_seconds{job="andyx"} unless andyx_subscription_lag_tolerated{job="andyx"} == 1) > 600
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Subscription {{ $labels.subscription }} of {{ $labels.topic }} is more than ten minutes behind"
-          action: "Run andyx-cli subscription describe TOPIC NAME to see its consumers and what is holding up delivery."
+          action: "Run andyx-cli subscription describe TOPIC NAME to see its consumers and what is holding up delivery. If the lag is expected, raise the topic's tolerated-lag-ms."
       - alert: AndyXDeadLetters
         expr: sum by (topic, subscription) (increase(andyx_subscription_dead_letters_total{job="andyx"}[10m])) > 0
         labels: {severity: warning}
@@ -172,7 +172,7 @@ groups:
           summary: "The key index of {{ $labels.topic }} on {{ $labels.instance }} has been behind for 30 minutes"
           action: "Run andyx-cli cluster status to see whether key requests fail."
       - alert: AndyXTransactionOpenTooLong
-        expr: andyx_oldest_open_transaction_seconds{job="andyx"} > 900
+        expr: andyx_oldest_open_transaction_seconds{job="andyx"} > 900 and on () max(andyx_problems{job="andyx", code="open_transaction"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -35,8 +35,19 @@ Result<ByteSpan> plain_body(ByteSpan batch, const Header& header, ScratchBuffer&
   return plain;
 }
 
+// The headers andyx-expires of a batch.
+struct Expiries {
+  bool exist = false;
+  InvalidTimes invalid;
+
+  void add(std::string_view value) {
+    exist = true;
+    invalid.check(kExpiresHeader, value);
+  }
+};
+
 Fault check_records(const std::uint8_t* table, const Header& header, ByteSpan body,
-                    bool& has_expiry) {
+                    Expiries& expiries) {
   const std::uint32_t body_bytes = header.body_bytes;
   const std::size_t each = entry_bytes(header.flags);
   const bool keyless = (header.flags & kFlagNoKeys) != 0;
@@ -54,7 +65,7 @@ Fault check_records(const std::uint8_t* table, const Header& header, ByteSpan bo
     const char* const what = decode_record(body.data() + begin, body.data() + end, header, parts,
                                            [&](std::string_view name, std::string_view value) {
                                              header_bytes += name.size() + value.size();
-                                             if (name == kExpiresHeader) has_expiry = true;
+                                             if (name == kExpiresHeader) expiries.add(value);
                                            });
     if (what != nullptr) return {what, ErrorCode::kBadBatch, i};
     if (parts.key.size() + header_bytes + parts.payload.size() > limits::kMaxMessageBytes) {
@@ -84,7 +95,7 @@ Fault check_records(const std::uint8_t* table, const Header& header, ByteSpan bo
   return {};
 }
 
-Result<Header> verify_whole_batch(ByteSpan batch, bool& has_expiry) {
+Result<Header> verify_whole_batch(ByteSpan batch, Expiries& expiries) {
   auto header = read_header(batch);
   if (!header) return header;
   if (auto status = verify_checksum(batch, *header); !status)
@@ -99,7 +110,7 @@ Result<Header> verify_whole_batch(ByteSpan batch, bool& has_expiry) {
   ScratchBuffer scratch;
   const auto body = plain_body(batch, *header, scratch);
   if (!body) return std::unexpected(body.error());
-  const Fault fault = check_records(batch.data() + kHeaderBytes, *header, *body, has_expiry);
+  const Fault fault = check_records(batch.data() + kHeaderBytes, *header, *body, expiries);
   if (fault.what != nullptr) {
     return fail(fault.code, "record batch: record " + std::to_string(fault.record) + " of " +
                                 std::to_string(header->count) + ": " + fault.what);
@@ -110,14 +121,15 @@ Result<Header> verify_whole_batch(ByteSpan batch, bool& has_expiry) {
 }  // namespace
 
 Result<Header> verify_batch(ByteSpan batch) {
-  bool has_expiry = false;
-  return verify_whole_batch(batch, has_expiry);
+  Expiries expiries;
+  return verify_whole_batch(batch, expiries);
 }
 
-Result<Header> verify_and_mark_batch(ByteSpan batch) {
-  bool has_expiry = false;
-  auto header = verify_whole_batch(batch, has_expiry);
-  if (header) header->append_time_us = has_expiry ? kExpiryMark : 0;
+Result<Header> verify_and_mark_batch(ByteSpan batch, InvalidTimes* invalid_times) {
+  Expiries expiries;
+  auto header = verify_whole_batch(batch, expiries);
+  if (header) header->append_time_us = expiries.exist ? kExpiryMark : 0;
+  if (invalid_times != nullptr) *invalid_times = expiries.invalid;
   return header;
 }
 

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 
+#include "protocol/base/expiry_header.h"
 #include "protocol/batch/batch_reader.h"
 
 namespace andyx::batch {
@@ -19,7 +20,7 @@ constexpr bool has_expiry_mark(TimeUs append_time_us) {
 }
 
 // Works like verify_batch(), but sets the result's append time to kExpiryMark or 0.
-Result<Header> verify_and_mark_batch(ByteSpan batch);
+Result<Header> verify_and_mark_batch(ByteSpan batch, InvalidTimes* invalid_times = nullptr);
 
 // Returns the time at which to append a batch whose header is from verify_and_mark_batch() or
 // wrap_kafka_batch(). `last_us` is the append time of the batch before it.

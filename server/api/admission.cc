@@ -39,6 +39,14 @@ Place place_of(const Image& image, Target target, const Resource& resource) {
   }
 }
 
+// A mute that names a tenant does not require the permission for the whole cluster.
+Place place_of_mute(Session& session, const Resource& resource) {
+  if (resource.path.empty() || session.access().permits(session, Right::kOperate, Place::cluster()))
+    return Place::cluster();
+  const Place tenant = Place::of_level(resource.path);
+  return tenant.kind == Place::Kind::kLevel ? tenant : Place::cluster();
+}
+
 Status check_node(const Session& session) {
   if (session.is_node()) return {};
   if (session.node_id() == 0)
@@ -137,7 +145,9 @@ Status check_client(Session& session, const ActionRule& rule, const Resource& re
   const bool counted = session.usage().counts();
   if (!access.checks() && !audited && !counted) return {};
 
-  const Place place = place_of(session.image(), rule.target, resource);
+  const Place place = rule.action == Action::kProblemMute
+                          ? place_of_mute(session, resource)
+                          : place_of(session.image(), rule.target, resource);
   Status outcome;
   if (access.checks()) {
     outcome = access.check(session, permission_for(rule.action), place,

@@ -9,6 +9,7 @@
 #include "protocol/base/expiry_header.h"
 #include "server/api/compaction.h"
 #include "server/broker/assembly/routing.h"
+#include "server/broker/loop/partitioner_watch.h"
 #include "server/broker/schemas/loop_schemas.h"
 #include "server/broker/session/session.h"
 #include "server/core/metadata/apply_commands.h"
@@ -114,7 +115,7 @@ std::expected<void, AppendRefusal> check(CoreLoop& here, const std::shared_ptr<c
                                  std::to_string(limits::kMaxConditionsPerWrite) + " conditions",
                       .specific_remedy = "Divide the messages among several writes."});
   }
-  if (topic) here.node().partitioners.sample(here, *topic, request.partition, request.batch);
+  if (topic) sample_partitioner(here, *topic, request.partition, request.batch);
   return {};
 }
 

@@ -165,12 +165,10 @@ void query_cluster(CoreLoop& loop, bool is_forwarded,
 }
 
 ClusterCondition condition_of(const ClusterOverview& view) {
-  ClusterCondition cluster{view.facts.controller, view.summary.discarded, view.summary.notes};
-  cluster.findings = view.facts.findings;
+  ClusterCondition cluster{view.facts.controller, view.summary.discarded, view.summary.problems};
   for (const NodeRecord& node : view.image->nodes) {
     cluster.nodes.push_back({node.id, node.host + ':' + std::to_string(node.port),
-                             std::string(status_word(node, view.facts)),
-                             node_note(*view.image, node, view.facts), node.alive});
+                             std::string(status_word(node, view.facts)), node.alive});
     if (const auto found = view.facts.reports.find(node.id); found != view.facts.reports.end()) {
       cluster.nodes.back().disk_bytes = found->second.disk_bytes;
       cluster.nodes.back().disk_free_bytes = found->second.disk_free_bytes;

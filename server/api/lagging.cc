@@ -1,5 +1,6 @@
 #include "server/api/lagging.h"
 
+#include <fmt/format.h>
 #include <algorithm>
 #include <deque>
 #include <functional>
@@ -23,6 +24,7 @@
 #include "server/broker/replica/partition.h"
 #include "server/broker/session/session.h"
 #include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/effective.h"
 
 namespace andyx::server {
 namespace {
@@ -50,6 +52,8 @@ class Gathering {
     sum.lag_ms = std::max(sum.lag_ms, one.lag_ms);
     sum.in_flight += one.in_flight;
     merge_blocked(sum.blocked, one.blocked);
+    sum.stuck_partitions.insert(sum.stuck_partitions.end(), one.stuck_partitions.begin(),
+                                one.stuck_partitions.end());
   }
   void add(NodeId node, Result<Lagging> response) {
     if (!response) return sum_.silent.push_back(node);
@@ -146,24 +150,46 @@ void look_at_groups(CoreLoop& loop, const GroupsByTopic& groups, Part& part, con
     const auto topic = loop.image().find_topic(partition->topic_id());
     if (!partition->is_main() || !topic) continue;
     reads.next_partition();
-    for (const auto& group : groups.monitored(*topic)) {
+    const auto monitored = groups.monitored(*topic);
+    if (monitored.empty()) continue;
+    const std::uint64_t tolerated_ms = tolerated_lag_ms(loop.image(), *topic);
+    for (const auto& group : monitored) {
       const GroupLag lag = group_lag(*partition, *group);
       if (lag.messages == 0) continue;
       LaggingSubscription*& entry = entries[group.get()];
       if (entry == nullptr)
         entry = &part.emplace_back(LaggingSubscription{.topic = topic, .name = group->name});
-      auto add = [&told = *entry, &source = *partition, lag,
+      auto add = [&told = *entry, &source = *partition, lag, group, tolerated_ms,
                   with_age = is_age_known(*partition, lag.next) || reads.take(),
                   keep](std::uint64_t messages) {
         if (messages == 0) return;
         told.lag_messages += messages;
         merge_blocked(told.blocked, group_state(source, lag, messages));
-        if (with_age)
-          find_age(source, lag.next,
-                   [&told, keep](std::uint64_t ms) { told.lag_ms = std::max(told.lag_ms, ms); });
+        if (!with_age) return;
+        find_age(
+            source, lag.next,
+            [&told, group, tolerated_ms, index = source.index(),
+             is_held_up = is_group_held_up(source, *group, lag, messages), keep](std::uint64_t ms) {
+              told.lag_ms = std::max(told.lag_ms, ms);
+              if (!is_held_up && group_stall_ms(*group, index, ms) > tolerated_ms)
+                told.stuck_partitions.push_back(index);
+            });
       };
       measure_lag_from(*partition, lag.next, std::move(add));
     }
+  }
+}
+
+void add_stuck_groups(Lagging& lagging) {
+  for (LaggingSubscription& one : lagging.subscriptions) {
+    if (one.stuck_partitions.empty()) continue;
+    std::ranges::sort(one.stuck_partitions);
+    Problem& found = lagging.problems.emplace_back(lag_problem(
+        problems::kFallingBehind, one,
+        fmt::format("keeps committing, but is not advancing in partition {}",
+                    one.stuck_partitions.front()),
+        "Check the log of its consumers. If they cannot process the next message, skip it with andyx-cli group reset."));
+    found.partitions = one.stuck_partitions;
   }
 }
 
@@ -203,6 +229,7 @@ void lagging_here(CoreLoop& here, const LaggingQuery& query, Done<Lagging> done)
         }
         Lagging lagging = sum.release();
         keep_worst_of_each_topic(lagging.subscriptions);
+        add_stuck_groups(lagging);
         if (missing->any())
           lagging.problems.emplace_back(problems::kGroupsMissing, missing_groups_note(*missing));
         done(with_own_problems(std::move(lagging), node, topic));
@@ -218,6 +245,26 @@ void lagging_here(CoreLoop& here, const LaggingQuery& query, Done<Lagging> done)
           });
         }
       });
+}
+
+std::uint64_t tolerated_lag_ms(const Image& image, const Topic& topic) {
+  constexpr std::string_view kToleratedLagKey = "tolerated-lag-ms";
+  if (const auto found = find_setting_value(image, LevelPath::of(topic.name), kToleratedLagKey))
+    return number_of(found->value);
+  const auto keys = setting_keys();
+  return number_of(std::ranges::find(keys, kToleratedLagKey, &SettingKey::key)->default_value);
+}
+
+Problem lag_problem(const ProblemKind& kind, const LaggingSubscription& one, std::string_view state,
+                    std::string_view remedy) {
+  Problem found(kind,
+                fmt::format("subscription {} on topic {} {}", one.name,
+                            short_topic_name(one.topic->name.path()), state),
+                remedy);
+  found.set_topic(*one.topic);
+  found.subscription = one.name;
+  found.since_us = net::wall_time_us() - static_cast<TimeUs>(one.lag_ms * 1'000);
+  return found;
 }
 
 void alternate_topics(std::vector<LaggingSubscription>& all) {

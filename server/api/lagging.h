@@ -25,6 +25,8 @@ struct LaggingSubscription {
   std::uint64_t lag_ms = 0;  // age of the oldest unanswered message; 0: not known
   std::uint64_t in_flight = 0;
   std::string blocked;  // why nothing is delivered, on one of its partitions at least
+  // Where a Kafka group commits without advancing. Other nodes receive this as a problem.
+  std::vector<std::uint32_t> stuck_partitions{};
 };
 
 struct Lagging {
@@ -42,6 +44,13 @@ struct LaggingQuery {
 };
 
 inline constexpr std::size_t kMostLagging = 500;  // that a node tells
+
+// Returns the setting tolerated-lag-ms that applies to the topic.
+std::uint64_t tolerated_lag_ms(const Image& image, const Topic& topic);
+
+// Returns a problem of the subscription, whose summary ends with `state`.
+Problem lag_problem(const ProblemKind& kind, const LaggingSubscription& one, std::string_view state,
+                    std::string_view remedy = {});
 
 // Moves the first entry of each topic to the front, then the second of each, and so on.
 void alternate_topics(std::vector<LaggingSubscription>& all);

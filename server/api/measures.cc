@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "protocol/auth/dead_letter_topic.h"
+#include "protocol/base/blocked_reason.h"
 #include "server/api/compaction.h"
+#include "server/api/lagging.h"
 #include "server/api/read_budget.h"
 #include "server/broker/assembly/routing.h"
 #include "server/broker/group/group_coordinators.h"
@@ -16,6 +18,8 @@
 #include "server/broker/replica/mirror_problems.h"
 #include "server/broker/replica/partition.h"
 #include "server/broker/session/session.h"
+#include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/problem_mutes.h"
 
 namespace andyx::server {
 namespace {
@@ -143,6 +147,7 @@ class Look {
     for (std::size_t i = 0; i < all.size(); ++i) {
       const GroupLag lag = group_lag(partition, *monitored[i]);
       if (lag.messages == 0) continue;
+      all[i]->lacks_consumer |= blocked_reason(lag.blocked).code == "no_consumer";
       Readers& readers = at[lag.next];
       if (readers.empty()) offsets.push_back(lag.next);
       readers.push_back(all[i]);
@@ -182,6 +187,7 @@ class Look {
     to.waiting_redelivery += stats.waiting_redelivery;
     to.delayed += stats.delayed;
     if (stats.lag == 0) return;
+    to.lacks_consumer |= blocked_reason(subscription.blocked()).code == "no_consumer";
     if (!subscription_reads_.take()) {
       to.has_bytes = to.has_age = false;
       return;
@@ -214,6 +220,7 @@ void join(SubscriptionMeasures& sum, SubscriptionMeasures&& one) {
   sum.delayed += one.delayed;
   sum.has_bytes = sum.has_bytes && one.has_bytes;
   sum.has_age = sum.has_age && one.has_age;
+  sum.lacks_consumer = sum.lacks_consumer || one.lacks_consumer;
 }
 
 void join(TopicMeasures& to, TopicMeasures&& from) {
@@ -238,6 +245,34 @@ void join(TopicMeasures& to, TopicMeasures&& from) {
   for (auto& [name, one] : from.groups) join(to.groups[name], std::move(one));
 }
 
+// The mute of a code covers only the subscriptions that are in its state.
+bool is_lag_muted(const Image& image, const TopicMeasures& topic, const SubscriptionMeasures& one) {
+  const TimeUs now_us = net::wall_time_us();
+  const auto is_muted = [&](std::string_view problem) {
+    return find_mute(image, problem).until_us > now_us;
+  };
+  const auto record = topic.topic->subscriptions.find(std::string_view(one.name));
+  std::string_view code =
+      one.lacks_consumer ? problems::kNoConsumer.code : problems::kFallingBehind.code;
+  if (record && record->delivery.paused_until_us > now_us)
+    code = problems::kSubscriptionBlocked.code;
+  const LaggingSubscription subject{.topic = topic.topic, .name = one.name, .blocked = {}};
+  const std::array kinds{&problems::kNoConsumer, &problems::kFallingBehind,
+                         &problems::kSubscriptionBlocked, &problems::kConsumerStalled};
+  return is_muted(code) || std::ranges::any_of(kinds, [&](const ProblemKind* kind) {
+           return is_muted(lag_problem(*kind, subject, {}).id());
+         });
+}
+
+void mark_tolerated_lags(const Image& image, TopicMeasures& topic) {
+  const auto mark = [&](SubscriptionMeasures& one) {
+    one.is_lag_tolerated = one.lag_ms == 0 || one.lag_ms < tolerated_lag_ms(image, *topic.topic) ||
+                           is_lag_muted(image, topic, one);
+  };
+  for (auto& [id, one] : topic.subscriptions) mark(one);
+  for (auto& [name, one] : topic.groups) mark(one);
+}
+
 }  // namespace
 
 void measure(Admitted<Action::kMetrics> admitted, bool each_partition,
@@ -245,14 +280,16 @@ void measure(Admitted<Action::kMetrics> admitted, bool each_partition,
   CoreLoop& here = admitted.loop();
   auto all = std::make_shared<NodeMeasures>();
   all->loops.resize(here.node().loops.size());
-  const Keep keep = std::make_shared<OnLastRelease>(here, [all, done = std::move(done)]() mutable {
-    for (LoopMeasures& loop : all->loops) {
-      for (auto& [id, topic] : std::exchange(loop.topics, {}))
-        join(all->topics[id], std::move(topic));
-    }
-    std::erase_if(all->topics, [](const auto& each) { return each.second.topic == nullptr; });
-    done(*all);
-  });
+  const Keep keep =
+      std::make_shared<OnLastRelease>(here, [&here, all, done = std::move(done)]() mutable {
+        for (LoopMeasures& loop : all->loops) {
+          for (auto& [id, topic] : std::exchange(loop.topics, {}))
+            join(all->topics[id], std::move(topic));
+        }
+        std::erase_if(all->topics, [](const auto& each) { return each.second.topic == nullptr; });
+        for (auto& [id, topic] : all->topics) mark_tolerated_lags(here.image(), topic);
+        done(*all);
+      });
   here.node().group_positions->promptly(
       here, [&here, each_partition, all, keep](const KnownGroups& groups) {
         all->missing_group_coordinators = static_cast<std::uint32_t>(groups->missing.count());

@@ -32,6 +32,7 @@ api_sources = files(
   'named_producers.cc',
   'node_frames.cc',
   'node_overview.cc',
+  'listener_problems.cc',
   'own_problems.cc',
   'pending_outputs.cc',
   'problem_monitor.cc',

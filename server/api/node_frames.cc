@@ -5,6 +5,7 @@
 #include "server/broker/activity/activity_survey.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/calls/shared_call.h"
+#include "server/core/cluster/released_notes.h"
 
 namespace andyx::server {
 namespace {
@@ -45,6 +46,20 @@ Problems read_problems(
     for (const auto* effect : *info->effects()) one.effects.push_back(effect->str());
   }
   return all;
+}
+
+Problems read_released_notes(const protocol::ClusterStatusReply& reply) {
+  using flatbuffers::GetString;
+  std::vector<std::string> notes;
+  if (reply.notes() != nullptr) {
+    for (const auto* note : *reply.notes()) notes.push_back(note->str());
+  } else if (!GetString(reply.note()).empty()) {  // from a controller before 0.3.0
+    notes = {reply.note()->str()};
+  }
+  std::vector<ReleasedNodeNote> nodes;
+  for (const protocol::ClusterNode* node : *reply.nodes())
+    nodes.push_back({node->node_id(), GetString(node->status()), GetString(node->note())});
+  return released_status_problems(notes, nodes);
 }
 
 Result<Lagging> read_lagging(const protocol::Frame& frame, const LaggingQuery& query) {
@@ -194,25 +209,13 @@ ClusterCondition read_cluster_condition(const NodeFrame& response) {
   using flatbuffers::GetString;
   if (reply == nullptr || reply->nodes() == nullptr) return {};
   ClusterCondition cluster{reply->controller(), reply->discarded()};
-  if (reply->notes() != nullptr) {
-    for (const auto* note : *reply->notes()) cluster.notes.push_back(note->str());
-  } else if (!GetString(reply->note()).empty()) {  // from a controller before 0.3.0
-    cluster.notes = {reply->note()->str()};
-  }
   for (const protocol::ClusterNode* node : *reply->nodes()) {
-    NodeFinding& finding = cluster.findings[node->node_id()];
-    const auto* const name = std::ranges::find(kVerdictNames, GetString(node->verdict()));
-    if (name != kVerdictNames.end())
-      finding.verdict = static_cast<NodeVerdict>(name - kVerdictNames.begin());
-    finding.evidence = GetString(node->evidence());
-    finding.connect_error = GetString(node->connect_error());
-    if (const auto* from = node->unreachable_from())
-      finding.unreachable_from.assign(from->begin(), from->end());
-    cluster.nodes.push_back({node->node_id(),
-                             GetString(node->host()) + ':' + std::to_string(node->port()),
-                             GetString(node->status()), GetString(node->note()), node->alive(),
-                             node->disk_bytes(), node->disk_free_bytes()});
+    cluster.nodes.push_back(
+        {node->node_id(), GetString(node->host()) + ':' + std::to_string(node->port()),
+         GetString(node->status()), node->alive(), node->disk_bytes(), node->disk_free_bytes()});
   }
+  cluster.problems =
+      reply->problems() != nullptr ? read_problems(reply->problems()) : read_released_notes(*reply);
   return cluster;
 }
 

@@ -2,9 +2,12 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <algorithm>
 #include <cstdlib>
+#include <iterator>
 #include <utility>
 
+#include "server/api/listener_problems.h"
 #include "server/backup/backups.h"
 #include "server/broker/disks/disk_reports.h"
 #include "server/broker/loop/node.h"
@@ -116,11 +119,13 @@ Place place_of_open_transaction(std::string_view subject) {
 
 Problems own_problems(const Node& node) {
   const auto image = node.controller->image();
-  Problems polled = node.partitioners.list(*image);
+  Problems polled = node.incidents.list(*image);
+  std::ranges::move(node.expired.list(*image, node.config.node_id), std::back_inserter(polled));
   add_disk_problems(node, polled);
   add_clock_problem(node, polled);
   add_certificate_problem(node, polled);
   add_connection_problem(node, polled);
+  add_listener_problems(node.config, *image, polled);
   add_backup_problems(node, polled);
   add_limit_problems(node, polled);
   node.problems->report("polled", std::move(polled));

@@ -16,6 +16,7 @@
 #include "server/api/cluster_overview.h"
 #include "server/api/lagging.h"
 #include "server/broker/calls/transaction_calls.h"
+#include "server/broker/group/group_positions.h"
 #include "server/broker/loop/across_loops.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/session/dead_letter_access.h"
@@ -25,61 +26,72 @@
 namespace andyx::server {
 namespace {
 
-// This is also the time after which Kafka's default timeout aborts a transaction.
-constexpr std::uint64_t kLongLagMs = 60'000;
+// A transaction is a problem after both Kafka's default timeout and this share of its own.
+constexpr std::uint64_t kLongTransactionMs = 60'000, kLongTransactionPercent = 80;
 // Some sinks commit only every few minutes.
 constexpr std::uint64_t kLongCommitIntervalMs = 900'000;
 
 struct SurveyFindings {
   ProblemsDone done;  // empty after the response
+  std::shared_ptr<const Image> image;
   std::optional<ClusterCondition> cluster;
+  KnownGroups groups = std::make_shared<const GroupsByTopic>();
   Lagging raised;   // requested separately, because a node with a slow disk can still report these
-  Lagging lagging;  // only subscriptions whose oldest message has waited for long
+  Lagging lagging;  // only subscriptions whose lag is not tolerated
   std::vector<std::pair<TopicId, std::string>> dead_letter_topics;  // with the paths of the sources
   std::vector<StoredTransaction> open_transactions;
   SharedSurvey topics = std::make_shared<const TopicSurvey>();
 };
 
-void add_lag_problem(const LaggingSubscription& one, const TopicSurvey& survey, Problems& all) {
+std::uint64_t elapsed_since_ms(TimeUs time_us) {
+  return static_cast<std::uint64_t>(std::max<TimeUs>(net::wall_time_us() - time_us, 0)) / 1'000;
+}
+
+// The mains report the groups that are stuck in single partitions.
+void add_lag_problem(const LaggingSubscription& one, const SurveyFindings& findings,
+                     Problems& all) {
   const auto add = [&](const ProblemKind& kind, std::string_view state,
                        std::string_view remedy = {}) {
-    Problem& found = all.emplace_back(kind,
-                                      fmt::format("subscription {} on topic {} {}", one.name,
-                                                  short_topic_name(one.topic->name.path()), state),
-                                      remedy);
-    found.effects = {fmt::format("Its lag is {}, and the oldest is {} old.",
-                                 count_text(one.lag_messages, "message"),
-                                 short_duration_ms(one.lag_ms))};
-    found.set_topic(*one.topic);
-    found.subscription = one.name;
-    found.since_us = net::wall_time_us() - static_cast<TimeUs>(one.lag_ms * 1'000);
+    all.emplace_back(lag_problem(kind, one, state, remedy)).effects = {
+        fmt::format("Its lag is {}, and the oldest is {} old.",
+                    count_text(one.lag_messages, "message"), short_duration_ms(one.lag_ms))};
   };
   const BlockedReason reason = blocked_reason(one.blocked);
   const auto record = find_subscription(*one.topic, one.name);
   const ReaderId reader = record ? (*record)->id : reader_of_group(one.name);
-  if (reason.code == "no_consumer") {
+  const GroupOnTopic* const group =
+      record ? nullptr : findings.groups->find(one.topic->id, one.name);
+  // The lag that has built up since a group's last commit says nothing about its consumers.
+  const std::uint64_t uncommitted_ms =
+      group != nullptr ? std::min(elapsed_since_ms(group->committed_us), one.lag_ms) : 0;
+  const bool has_stopped_committing = uncommitted_ms > kLongCommitIntervalMs;
+  const bool lacks_consumer = reason.code == "no_consumer";
+  const TopicSurvey& survey = *findings.topics;
+  if (lacks_consumer && (group == nullptr || !group->assigns_itself || has_stopped_committing)) {
     add(problems::kNoConsumer, "has no consumer");
   } else if (reason.code == "paused") {
     add(problems::kSubscriptionBlocked, "is paused",
         "Resume it when its consumers can work again: andyx-cli subscription resume.");
-  } else if (reason.code == "rate_reduced" || (!reason.healthy && one.in_flight == 0)) {
+  } else if (reason.code == "rate_reduced" ||
+             (!reason.healthy && !lacks_consumer && one.in_flight == 0)) {
     add(problems::kSubscriptionBlocked, fmt::format("is blocked: {}", reason.description));
-  } else if (survey.of(one.topic->id).per_second.messages_in >
-             survey.of(one.topic->id, reader).per_second.messages_out) {
-    add(problems::kFallingBehind, "is falling behind",
-        reason.code == "rate_limited" ? "Raise its rate limit, or produce fewer messages." : "");
-  } else if (!record && one.lag_ms > kLongCommitIntervalMs && reason.code != "open_transaction" &&
-             survey.of(one.topic->id, reader).per_second.messages_out == 0) {
+  } else if (reason.code == "open_transaction") {
+    return;  // The transaction has its own problem.
+  } else if (has_stopped_committing) {
     add(problems::kFallingBehind, "has members, but is not advancing",
         "Check the log of its consumers.");
+  } else if (one.lag_ms - uncommitted_ms >= tolerated_lag_ms(*findings.image, *one.topic) &&
+             survey.of(one.topic->id).per_second.messages_in >
+                 survey.of(one.topic->id, reader).per_second.messages_out) {
+    add(problems::kFallingBehind, "is falling behind",
+        reason.code == "rate_limited" ? "Raise its rate limit, or produce fewer messages." : "");
   }
 }
 
 void add_transaction_problem(const StoredTransaction& open, Problems& all) {
-  const auto age_ms =
-      static_cast<std::uint64_t>(std::max<TimeUs>(net::wall_time_us() - open.started_us, 0)) /
-      1'000;
-  if (age_ms < kLongLagMs) return;
+  const std::uint64_t age_ms = elapsed_since_ms(open.started_us);
+  const auto timeout_ms = static_cast<std::uint64_t>(std::max(open.timeout_ms, 0));
+  if (age_ms < std::max(kLongTransactionMs, timeout_ms * kLongTransactionPercent / 100)) return;
   const std::string id = escape_field(open.key.id);
   const std::string& name_space = open.key.name_space;
   Problem& found = all.emplace_back(problems::kOpenTransaction,
@@ -118,12 +130,11 @@ ProblemReport full_report(const SurveyFindings& findings) {
   if (findings.cluster) all = cluster_problems(*findings.cluster, report.silent);
   for (const Lagging* from : {&findings.raised, &lagging})
     all.insert(all.end(), from->problems.begin(), from->problems.end());
-  merge_problems(all);
   for (const StoredTransaction& open : findings.open_transactions)
     add_transaction_problem(open, all);
   add_dead_letter_problems(findings, all);
-  for (const LaggingSubscription& one : lagging.subscriptions)
-    add_lag_problem(one, *findings.topics, all);
+  for (const LaggingSubscription& one : lagging.subscriptions) add_lag_problem(one, findings, all);
+  merge_problems(all);
   std::map<std::string, TimeUs> start_times;
   for (const Problem& one : findings.raised.recorded) start_times.emplace(one.id(), one.since_us);
   for (Problem& one : all) {
@@ -136,8 +147,8 @@ ProblemReport full_report(const SurveyFindings& findings) {
 // Returns the topics whose rates or dead letters are needed.
 std::vector<TopicId> select_topics(const Image& image, SurveyFindings& findings) {
   auto& subscriptions = findings.lagging.subscriptions;
-  std::erase_if(subscriptions, [](const LaggingSubscription& one) {
-    return one.lag_ms < kLongLagMs || tracks_dead_letters(one.name);
+  std::erase_if(subscriptions, [&image](const LaggingSubscription& one) {
+    return one.lag_ms < tolerated_lag_ms(image, *one.topic) || tracks_dead_letters(one.name);
   });
   alternate_topics(subscriptions);
   std::vector<TopicId> topics;
@@ -171,6 +182,7 @@ void survey_problems(CoreLoop& here, const ProblemQuery& query, ProblemsDone don
   if (query.is_brief) return collect_raised_problems(here, query.topic, std::move(done));
   const auto findings = std::make_shared<SurveyFindings>();
   findings->done = std::move(done);
+  findings->image = here.image_pointer();
   const auto respond = [](SurveyFindings& found) {
     if (found.done) std::exchange(found.done, nullptr)(full_report(found));
   };
@@ -189,6 +201,8 @@ void survey_problems(CoreLoop& here, const ProblemQuery& query, ProblemsDone don
                   [findings, all](Lagging raised) { findings->raised = std::move(raised); });
   find_cluster_condition(
       here, [findings, all](const ClusterCondition& cluster) { findings->cluster = cluster; });
+  here.node().group_positions->promptly(
+      here, [findings, all](KnownGroups groups) { findings->groups = std::move(groups); });
   // If a coordinator is unavailable, other problems report the cause.
   collect_transactions(here, {.open_only = true}, TransactionScope::kCluster,
                        [findings, all](Result<std::vector<StoredTransaction>> open) {

@@ -17,6 +17,8 @@ namespace andyx::server {
 namespace {
 
 constexpr std::size_t kMaxProblemsShown = 100, kMaxProblemIdBytes = 2'000;
+// This keeps one tenant from using up the cluster's limit.
+constexpr std::size_t kMaxMutesOfTenant = 100;
 constexpr std::uint64_t kMaxMuteMs = 90 * 86'400'000ULL;
 
 // The problems of nodes and replicas do not list their topics, so they can concern any.
@@ -73,6 +75,26 @@ Status check_mute(const MuteRequest& request) {
   return {};
 }
 
+Status check_room_for_mute(const Image& image, std::string_view tenant, std::string_view problem) {
+  const TimeUs now_us = net::wall_time_us();
+  const auto others = std::ranges::count_if(list_mutes(image), [&](const ProblemMute& mute) {
+    return (mute.until_us > now_us || mute.accepted_messages != 0) && mute.problem != problem &&
+           MuteRequest::tenant_of(mute.problem) == tenant;
+  });
+  if (std::cmp_less(others, kMaxMutesOfTenant)) return {};
+  return fail(
+      ErrorCode::kLimitReached,
+      "a tenant can mute or accept at most " + std::to_string(kMaxMutesOfTenant) + " problems",
+      "Unmute some of them, or ask an administrator of the cluster.");
+}
+
+// An accepted loss through retention returns with the first deletion after this time.
+std::uint64_t fingerprint_for_mute(const Problem& one, const MuteRequest& request) {
+  return request.accepts_loss && one.code == problems::kRetentionLoss.code
+             ? static_cast<std::uint64_t>(net::wall_time_us())
+             : one.fingerprint();
+}
+
 void propose_mutes(CoreLoop& here, std::vector<ProblemMute> mutes, StatusDone done) {
   if (mutes.empty())
     return done(fail(
@@ -117,6 +139,23 @@ Settings MuteRequest::audited() const {
   return {{"mute", shown}, {"for", short_duration_ms(duration_ms)}};
 }
 
+std::string_view MuteRequest::tenant_of(std::string_view problem) {
+  constexpr std::string_view kTopicScheme = "andyx://";
+  const std::size_t code_end = problem.find(':');
+  if (code_end == std::string_view::npos) return {};
+  std::string_view subject = problem.substr(code_end + 1);
+  if (subject.starts_with(kTopicScheme)) subject.remove_prefix(kTopicScheme.size());
+  const std::string_view first = subject.substr(0, subject.find(':'));
+  // The subject of a tenant's limit is TENANT:LIMIT, and that of a node's limit is LIMIT:NODE.
+  const bool is_limit_of_tenant =
+      problem.substr(0, code_end) == problems::kLimitNearlyReached.code &&
+      subject.find_first_not_of(":0123456789", first.size()) != std::string_view::npos;
+  // Otherwise, it must start with the path of a topic or of a transactional id.
+  if (!is_limit_of_tenant && std::ranges::count(first, '/') < 3) return {};
+  const std::string_view tenant = first.substr(0, first.find('/'));
+  return tenant == kInternalTenant ? std::string_view() : tenant;
+}
+
 void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, StatusDone done) {
   const Status checked = check_mute(request);
   ANDYX_TRY_DONE(done, checked);
@@ -143,17 +182,25 @@ void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, 
     const std::uint64_t accepted = find_mute(here.image(), request.problem).accepted_messages;
     return propose_mutes(here, {{request.problem, until_us, true, accepted}}, std::move(done));
   }
+  std::string tenant;  // empty if the session may mute the problems of all
+  if (Session& session = admitted.session();
+      !session.access().permits(session, Right::kOperate, Place::cluster())) {
+    tenant = MuteRequest::tenant_of(request.problem);
+    const Status room = check_room_for_mute(here.image(), tenant, request.problem);
+    ANDYX_TRY_DONE(done, room);
+  }
   survey_problems(here, {},
-                  [&here, until_us, wanted = std::move(request),
+                  [&here, until_us, tenant, wanted = std::move(request),
                    respond = std::move(done)](const ProblemReport& report) mutable {
                     std::vector<ProblemMute> mutes;
                     for (const Problem& one : report.problems) {
+                      if (!tenant.empty() && one.tenant != tenant) continue;
                       if (one.code == wanted.problem || one.id() == wanted.problem)
                         mutes.push_back({one.id(), until_us, one.is_error,
                                          wanted.accepts_loss
                                              ? one.messages
                                              : find_mute(here.image(), one.id()).accepted_messages,
-                                         one.topic_id, one.fingerprint()});
+                                         one.topic_id, fingerprint_for_mute(one, wanted)});
                     }
                     propose_mutes(here, std::move(mutes), std::move(respond));
                   });

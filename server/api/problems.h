@@ -26,6 +26,9 @@ struct MuteRequest {
   bool accepts_loss = false;
 
   Settings audited() const;  // for Resource::settings
+  // Returns the tenant that the id names, whose administrators may send the request too, or an
+  // empty string. This is Resource::path.
+  static std::string_view tenant_of(std::string_view problem);
 };
 void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, StatusDone done);
 

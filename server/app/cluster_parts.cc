@@ -459,7 +459,7 @@ NodeReport ClusterParts::report() {
   report.metadata_stopped = metadata_stopped_;
   report.storage_problem = why_it_stores_nothing(storage, node_.config.data_dir);
   report.unavailable = static_cast<std::uint32_t>(unavailable_partitions(node_).size());
-  report.disk_note = disk_note(node_);
+  report.disk_problems = disk_problems(node_);
   report.expired = node_.expired.of_last_day();
   report.server_version = ANDYX_VERSION;
   report.holds_upgrade = node_.config.hold_upgrade;

@@ -79,6 +79,7 @@ Result<std::unique_ptr<storage::StorageShard>> open_disk_directory(NodeStorage& 
       return fail(
           ErrorCode::kIo, "the directory is empty, so the disk is probably not mounted",
           "Mount the disk. For a new disk on the file system of / or --data-dir, use a new path.");
+    if (terms.must_be_disk) return fail(ErrorCode::kIo, "the directory does not contain a disk");
     if (terms.must_be_empty && !terms.mount_depth && has_foreign_files(path))
       return fail(ErrorCode::kBadArgument, "the directory is neither empty nor a disk of this node",
                   "Create an empty directory on the disk.");

@@ -23,6 +23,7 @@ struct DirectoryTerms {
   std::vector<DirectoryPlace> others{};      // the open disks, starting with --data-dir
   std::optional<std::size_t> mount_depth{};  // of the disk that was last at this path
   bool must_be_empty = false;                // unless it is a disk already
+  bool must_be_disk = false;                 // no new disk is created in it
 };
 struct OpenedDirectory {
   DirectoryPlace place{};

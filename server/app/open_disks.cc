@@ -27,8 +27,9 @@ namespace {
 // An additional disk has its label under this key. --data-dir has a copy under the key and number.
 constexpr std::string_view kDiskLabelKey = "disk-label";
 // --data-dir has this key and the number of a disk that a command has added, until it is in
-// --disks.
+// --disks. Until then, each start opens the disk at the path in its label.
 constexpr std::string_view kUnlistedDiskKey = "disk-unlisted/";
+constexpr std::size_t kMaxOnlineDisks = 64;
 
 struct DiskLabel {
   std::string owner{};  // the disk id of --data-dir
@@ -79,6 +80,8 @@ class DiskOpener {
     for (const std::string& path : config_.disks)
       ANDYX_TRY(open(path, config_.accept_data_loss && (!lacks_disk || !earlier_.contains(path)),
                      report));
+    options_.index_cache_bytes /= 2;  // for the disks that the options do not account for
+    open_unlisted(report);
     std::vector<DiskIndex> given_up = load_routes(*stored, report.was_salvaged);
     for (auto& [number, label] : labels_) {
       if (index_of(number) == disks_.size()) label.path.clear();
@@ -99,7 +102,6 @@ class DiskOpener {
                                          std::move(marks_), std::move(copies_));
     node_.disks = set.get();
     node_.shard = make_routing_shard(std::move(set));
-    options_.index_cache_bytes /= 2;
     return given_up;
   }
 
@@ -111,10 +113,9 @@ class DiskOpener {
     ANDYX_TRY(disk);
     for (const std::string& warning : report.warnings) log::warn("storage", {{"message", warning}});
     const DiskLabel& label = earlier_[path] = labels_.at(disk->number);
-    disk->is_unlisted = !is_listed(path);
     disk->is_draining = std::ranges::count(config_.drain_disks, path) > 0;
     ANDYX_TRY(write_durably(first_,
-                            {label.row(true), unlisted_disk_row(label.number, disk->is_unlisted)}));
+                            {label.row(true), unlisted_disk_row(label.number, !is_listed(path))}));
     if (!report.data_loss.empty()) {
       log::error("messages are corrupt or missing on this disk", {{"what", report.data_loss}});
       ANDYX_TRY(drop_lost_due_rows(*disk->shard));
@@ -140,7 +141,6 @@ class DiskOpener {
 
   // Also forgets the places of the disks that have failed, once they have closed their files.
   Status check_addition(const std::string& path) {
-    constexpr std::size_t kMaxOnlineDisks = 64;
     if (!path.starts_with('/') && !is_listed(path))
       return fail(ErrorCode::kBadArgument, "the directory " + path + " is not an absolute path",
                   "Specify its path on the node's machine, starting with /.");
@@ -227,12 +227,52 @@ class DiskOpener {
     return {};
   }
 
+  // Opens the disks that commands have added. No option can correct their paths, so an error never
+  // prevents the start: the disk is offline, or is forgotten if no replica depends on it.
+  void open_unlisted(storage::RecoveryReport& report) {
+    std::set<std::string> paths;
+    for (const auto& [number, label] : labels_) {
+      if (is_awaited(number) && !label.path.empty() && !is_listed(label.path))
+        paths.insert(label.path);
+    }
+    for (const std::string& path : paths) {
+      auto opened = places_.size() < kMaxOnlineDisks
+                        ? open_shard(path, false, report)
+                        : fail(ErrorCode::kLimitReached, "the node has too many disks");
+      if (opened) {
+        disks_.push_back(std::move(*opened));
+        continue;
+      }
+      log::warn("could not open a disk that was added by a command",
+                {{"directory", path}, {"error", opened.error().message}});
+      why_unopened_[path] = std::move(opened.error().message);
+    }
+  }
+
+  // Returns whether a command has added this disk, and this start has not opened it yet.
+  bool is_awaited(std::uint32_t number) const {
+    return unlisted_.contains(number) && index_of(number) == disks_.size();
+  }
+
+  // Rejects the disk of another node, and one that the operator has removed from --disks.
+  Status check_awaited(storage::StorageShard& shard) {
+    const auto id = disk_id_of(first_);
+    ANDYX_TRY(id);
+    const auto row = shard.get(storage::Table::kMeta, kDiskLabelKey);
+    ANDYX_TRY(row);
+    const DiskLabel label = DiskLabel::parse(row->value_or(""));
+    if (label.owner == id->text() && is_awaited(label.number)) return {};
+    return fail(ErrorCode::kBadArgument, "the directory contains another disk");
+  }
+
   Result<NodeDisk> open_shard(const std::string& path, bool may_salvage,
                               storage::RecoveryReport& report) {
     // The probe detects a hung disk within seconds. These limits must allow for a slow recovery.
     constexpr std::uint64_t kStartLimitMs = 900'000, kLongLimitMs = 24ULL * 3'600'000;
     const bool is_start = node_.disks == nullptr;
-    DirectoryTerms terms{.options = options_, .must_be_empty = !is_start};
+    const bool is_reopened = is_start && !is_listed(path);
+    DirectoryTerms terms{
+        .options = options_, .must_be_empty = !is_start, .must_be_disk = is_reopened};
     terms.options.directory = path;
     terms.options.accept_data_loss = may_salvage;
     terms.options.direct_io = config_.direct_io;
@@ -247,6 +287,7 @@ class DiskOpener {
          .open_limit_ms = is_start && !may_salvage ? kStartLimitMs : kLongLimitMs,
          .cancelled = &node_.stopping});
     ANDYX_TRY(shard);
+    if (is_reopened) ANDYX_TRY(check_awaited(**shard));
     for (const std::string& warning : found->report.warnings)
       report.warnings.push_back(fmt::format("{}: {}", path, warning));
     if (!found->report.data_loss.empty())
@@ -314,13 +355,18 @@ class DiskOpener {
       const DiskIndex disk = routes_[id] = index_of(number);
       if (disk < disks_.size()) continue;
       NodeDisk missing{.number = number, .path = labels_[number].path};
-      missing.is_unlisted = unlisted_.contains(number) && !is_listed(missing.path);
-      missing.why_missing = is_listed(missing.path) ? "it was replaced" : "it is not in --disks";
-      if (config_.accept_data_loss && (missing.is_unlisted || has_accepted_loss))
+      const bool is_unlisted = unlisted_.contains(number) && !is_listed(missing.path);
+      if (is_unlisted && why_unopened_.contains(missing.path))
+        missing.why_missing = why_unopened_.at(missing.path);
+      else if (is_unlisted || is_listed(missing.path))
+        missing.why_missing = "it was replaced";
+      else
+        missing.why_missing = "it is not in --disks";
+      if (config_.accept_data_loss && (is_unlisted || has_accepted_loss))
         log::warn("--accept-data-loss does not give up this disk",
                   {{"directory", missing.path},
-                   {"why", missing.is_unlisted ? "it has never been in --disks"
-                                               : "this start has salvaged another one"},
+                   {"why", is_unlisted ? "it has never been in --disks"
+                                       : "this start has salvaged another one"},
                    {"remedy", "to give it up, run andyx-cli cluster disk give-up"}});
       else if (config_.accept_data_loss)
         given_up.push_back(disk);
@@ -382,6 +428,7 @@ class DiskOpener {
   std::set<std::uint32_t> unlisted_;
   // These are used only during the start.
   std::vector<NodeDisk> disks_;
+  std::map<std::string, std::string> why_unopened_;  // by the paths of unlisted disks
   std::map<PartitionId, DiskIndex> routes_;
   CopyMarks marks_;
   std::set<EarlierCopy> copies_;

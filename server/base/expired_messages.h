@@ -1,28 +1,32 @@
-// How many messages retention removed from this node's partitions before subscriptions had answered
-// them, until there was none for a day. Any thread.
+// The recent losses through retention of the partitions that this node leads. Each partition stores
+// its own in its cursor log, so that it survives restarts and failovers.
+//
+// Thread: any. Owned by Node.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
+#include <map>
+#include <mutex>
+#include <utility>
 
-#include "protocol/net/loop.h"
+#include "server/core/base/retention_loss.h"
+#include "server/core/cluster/problem.h"
 
 namespace andyx::server {
 
 class ExpiredMessages {
  public:
-  void add(std::uint64_t count) {
-    if (of_last_day() == 0) count_ = 0;
-    count_ += count;
-    last_ns_ = net::boottime_ns();
-  }
-  std::uint64_t of_last_day() const {
-    constexpr std::uint64_t kDayNs = 24ull * 3'600 * 1'000'000'000;
-    return net::boottime_ns() - last_ns_ < kDayNs ? count_.load() : 0;
-  }
+  void set(TopicId topic, std::uint32_t partition, RetentionLoss loss);
+  // Returns a problem for each topic with a loss that has not been accepted. It also removes the
+  // entries that have ended, and those of deleted topics, which bounds the size.
+  Problems list(const Image& image, NodeId self);
+  // Returns the messages of all problems in the latest list.
+  std::uint64_t of_last_day() const;
 
  private:
-  std::atomic<std::uint64_t> count_{0}, last_ns_{0};
+  mutable std::mutex mutex_;
+  std::map<std::pair<TopicId, std::uint32_t>, RetentionLoss> losses_;
+  std::uint64_t listed_messages_ = 0;
 };
 
 }  // namespace andyx::server

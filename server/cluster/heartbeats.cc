@@ -40,6 +40,17 @@ auto make_peers(flatbuffers::FlatBufferBuilder& builder, const Observations& obs
   return builder.CreateVector(peers);
 }
 
+auto make_disk_problems(flatbuffers::FlatBufferBuilder& builder, const Problems& all) {
+  std::vector<flatbuffers::Offset<protocol::NodeWarning>> warnings;
+  warnings.reserve(all.size());
+  for (const Problem& one : all) {
+    warnings.push_back(protocol::CreateNodeWarningDirect(builder, one.code.c_str(),
+                                                         one.subject.c_str(), one.tenant.c_str(),
+                                                         one.summary.c_str(), one.remedy.c_str()));
+  }
+  return builder.CreateVector(warnings);
+}
+
 NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report) {
   return [self = options.self, incarnation = options.incarnation,
           report = std::move(report)](flatbuffers::FlatBufferBuilder& builder) {
@@ -49,7 +60,8 @@ NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report
     const auto failing_indexes = builder.CreateVector(report.failing_indexes);
     const auto stopped = builder.CreateString(report.metadata_stopped);
     const auto problem = builder.CreateString(report.storage_problem);
-    const auto disk_note = builder.CreateString(report.disk_note);
+    const auto disk_note = builder.CreateString(note_of_node(report.disk_problems));
+    const auto disk_problems = make_disk_problems(builder, report.disk_problems);
     const auto version = builder.CreateString(report.server_version);
     flatbuffers::Offset<protocol::MeasuredLoad> load;
     if (report.load) load = make_load(builder, *report.load);
@@ -84,6 +96,7 @@ NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report
     body.add_failing_indexes(failing_indexes);
     body.add_storage_problem(problem);
     body.add_disk_note(disk_note);
+    body.add_disk_problems(disk_problems);
     body.add_unavailable(report.unavailable);
     body.add_expired(report.expired);
     body.add_feature_level(std::to_underlying(report.feature_level));

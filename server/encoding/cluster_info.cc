@@ -99,6 +99,7 @@ Made<protocol::ClusterStatusReply> make_info(flatbuffers::FlatBufferBuilder& bui
   const auto uneven = builder.CreateVector(make_uneven(builder, view.evenness));
   const auto store = builder.CreateString(view.metadata_store);
   const auto notes = builder.CreateVectorOfStrings(summary.notes);
+  const auto sources = builder.CreateVector(make_infos(builder, summary.problems));
   return protocol::CreateClusterStatusReply(
       builder, cluster_id, status, view.facts.controller, view.epoch, image.position, voters,
       node_vector, summary.partitions, summary.under_replicated, summary.without_main,
@@ -106,7 +107,7 @@ Made<protocol::ClusterStatusReply> make_info(flatbuffers::FlatBufferBuilder& bui
       view.evenness.by_disk, uneven, store, static_cast<std::uint32_t>(image.feature_level),
       summary.discarded, notes, summary.zone_violations, summary.voters_violate_zones,
       summary.healthy, move_rate(image), view.evenness.left.replicas, view.evenness.left.bytes,
-      view.evenness.left.seconds, summary.upgrade_held, demotes_automatically(image));
+      view.evenness.left.seconds, summary.upgrade_held, demotes_automatically(image), sources);
 }
 
 }  // namespace andyx::server

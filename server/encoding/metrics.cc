@@ -651,6 +651,12 @@ void write_subscriptions(MetricText& text, const std::vector<Shown>& topics) {
   each("andyx_subscription_lag_seconds",
        "Age of the oldest unacknowledged message. A delayed message counts from its delivery time.",
        [](One s) { return if_known(s, s.has_age, seconds(s.lag_ms)); });
+  each(
+      "andyx_subscription_lag_tolerated",
+      "1 if the lag is below tolerated-lag-ms or its problem is muted, otherwise 0. It is absent without a lag.",
+      [](One s) {
+        return s.lag_ms > 0 ? std::optional(s.is_lag_tolerated ? 1.0 : 0.0) : std::nullopt;
+      });
   each("andyx_subscription_in_flight_messages",
        "Number of messages that were delivered to consumers and are not acknowledged yet.",
        [](One s) { return number(s.in_flight); });

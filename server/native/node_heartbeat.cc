@@ -1,6 +1,7 @@
 // A node lives, and says how it is.
 #include "server/api/cluster_requests.h"
 #include "server/broker/session/session.h"
+#include "server/core/cluster/released_notes.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {
@@ -49,6 +50,25 @@ std::optional<Observations> observations_of(const protocol::NodeHeartbeat& body)
   return observations;
 }
 
+Problems disk_problems_of(const protocol::NodeHeartbeat& body) {
+  using flatbuffers::GetString;
+  Problems all;
+  if (body.disk_problems() == nullptr) {
+    if (const std::string note = GetString(body.disk_note()); !note.empty())
+      all.push_back(released_node_problem(body.node_id(), note));
+    return all;
+  }
+  for (const protocol::NodeWarning* warning : *body.disk_problems()) {
+    Problem& one = all.emplace_back(problem_kind(GetString(warning->code())),
+                                    GetString(warning->summary()), GetString(warning->remedy()));
+    one.code = GetString(warning->code());  // It can be of a later version.
+    one.subject = GetString(warning->subject());
+    one.tenant = GetString(warning->tenant());
+    one.nodes = {body.node_id()};
+  }
+  return all;
+}
+
 NodeReport report_of(const protocol::NodeHeartbeat& body) {
   NodeReport report{.version = body.version(),
                     .image_hash = body.image_hash(),
@@ -73,7 +93,7 @@ NodeReport report_of(const protocol::NodeHeartbeat& body) {
   report.unavailable = body.unavailable();
   report.holds_upgrade = body.holds_upgrade();
   report.observations = observations_of(body);
-  report.disk_note = flatbuffers::GetString(body.disk_note());
+  report.disk_problems = disk_problems_of(body);
   if (const auto* version = body.server_version()) report.server_version = version->str();
   if (const auto* failing = body.failing_pulls())
     report.failing_pulls.assign(failing->begin(), failing->end());

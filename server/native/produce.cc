@@ -2,6 +2,7 @@
 #include "protocol/batch/expiry_mark.h"
 #include "server/api/append.h"
 #include "server/api/named_producers.h"
+#include "server/broker/loop/invalid_times.h"
 #include "server/broker/session/session.h"
 #include "server/core/partition/producer_table.h"
 #include "server/native/handlers.h"
@@ -64,7 +65,9 @@ void send_opened(const ProducerOpened& opened, std::uint32_t session_ms, Reply r
 
 void handle(Admitted<Action::kProduce> admitted, const protocol::Produce& body, SharedBytes frame,
             Reply reply) {
-  const auto header = batch::verify_and_mark_batch({body.batch()->data(), body.batch()->size()});
+  InvalidTimes invalid_times;
+  const auto header =
+      batch::verify_and_mark_batch({body.batch()->data(), body.batch()->size()}, &invalid_times);
   if (!header) {
     // A client whose batches lie, or a way that changes bytes.
     if (header.error().code != ErrorCode::kMessageTooLarge) return reply.last_error(header.error());
@@ -76,6 +79,8 @@ void handle(Admitted<Action::kProduce> admitted, const protocol::Produce& body, 
     return append_from_node(std::move(*node), body.topic_id(), body.partition(),
                             batch_of(body, frame), then_done(std::move(reply)));
   }
+  if (invalid_times.count > 0)
+    report_invalid_times(admitted.session().loop(), body.topic_id(), invalid_times);
   AppendRequest request{.partition = body.partition(),
                         .epoch = body.main_epoch(),
                         .acks = body.acks(),

@@ -42,6 +42,7 @@ Resource resource_of(const protocol::Frame& root) {
     resource.settings = settings_of(body.settings());
   } else if constexpr (std::is_same_v<Body, protocol::ProblemMute>) {
     resource.settings = mute_request_of(body).audited();
+    resource.path = MuteRequest::tenant_of(field_text(body.problem()));
   } else if constexpr (std::is_same_v<Body, protocol::Produce>) {
     // The handler rejects a batch without a valid header.
     if (const auto header = batch::read_header({body.batch()->data(), body.batch()->size()}))

@@ -107,7 +107,9 @@ def test_an_old_transaction_is_a_problem_and_markers_are_no_lag(start_node: Call
         return any(each["code"] == "open_transaction" for each in node.http("GET", "/api/v3/activities/problems")["problems"])
 
     assert not has_problem()
-    clock.set_ahead(3_720)
+    clock.set_ahead(3_600 + 600)
+    assert not has_problem(), "the transaction has used only two thirds of its timeout"
+    clock.set_ahead(3_600 + 730)
     wait_for(has_problem)
     (shown,) = node.http("GET", "/api/v3/transactions?topic=t")["transactions"]
     assert shown["transactional_id"] == "a/slow"

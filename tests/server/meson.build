@@ -16,6 +16,7 @@ server_test_sources = files(
   'broker/subscription/due_index_test.cc',
   'broker/loop/filter_pace_test.cc',
   'core/partition/due_summary_test.cc',
+  'core/partition/dedup_memory_test.cc',
   'core/partition/dedup_window_test.cc',
   'core/partition/lost_messages_test.cc',
   'core/metadata/metadata_apply_test.cc',

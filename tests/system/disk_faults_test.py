@@ -107,19 +107,59 @@ def test_a_disk_that_was_added_by_a_command_survives_a_restart(start_node: Calla
     for wrong in "relative", tmp_path / "missing", tmp_path / "link", node.data, added:
         assert node.try_cli(*add, wrong).returncode != 0
     (added / "file").unlink()
-    assert "--disks" in node.cli(*add, f"{added}/")
+    assert "--disks" not in node.cli(*add, f"{added}/")
     assert node.try_cli(*add, added).returncode != 0
     wait_for(lambda: replicas_after_writing(node, written) == [4, 4])
-    wait_for(lambda: "not in --disks" in note(node))
 
+    restart(node)
+    assert (stored(node), replicas(node)) == (written, [4, 4])
+    assert "--disks" not in note(node)
+
+    node.stop()
+    added.rename(tmp_path / "unmounted")
     restart(node, "--accept-data-loss")
     wait_for(lambda: "4 without a main" in note(node))
     assert f"cluster disk add 1 {added}" in note(node)
     await_problem(node, "partitions_unavailable")
-    restart(node, "--disks", added)
+    (tmp_path / "unmounted").rename(added)
+    restart(node)
     await_cleared(node, "partitions_unavailable")
     assert stored(node) == written
+
+    # Once the disk has been in --disks, that option decides.
+    restart(node, "--disks", added)
+    assert stored(node) == written
     assert "--disks" not in note(node)
+    restart(node)
+    wait_for(lambda: "it is not in --disks" in note(node))
+
+
+def test_an_added_disk_is_offline_while_its_path_has_another_one(start_node: Callable[..., Node], tmp_path: Path) -> None:
+    node, added, removed, aside = start_node(), tmp_path / "added", tmp_path / "removed", tmp_path / "aside"
+    written: list[str] = []
+    added.mkdir()
+    removed.mkdir()
+    restart(node, "--disks", removed)
+    restart(node)
+    node.cli("cluster", "disk", "add", "1", added)
+    node.create_topic("t", 4)
+    wait_for(lambda: replicas_after_writing(node, written) == [2, 2])
+
+    node.stop()
+    added.rename(aside)
+    removed.rename(added)
+    node.start()
+    wait_for(lambda: "the directory contains another disk" in note(node))
+    node.stop()
+    added.rename(removed)
+    added.mkdir()
+    node.start()
+    assert is_offline(node)
+    assert not any(added.iterdir())
+    aside.replace(added)
+    node.cli("cluster", "disk", "add", "1", added)
+    restart(node)
+    assert (stored(node), replicas(node)) == (written, [2, 2])
 
 
 @pytest.mark.failover

@@ -112,7 +112,7 @@ def test_bad_mutes_are_rejected(node: Node) -> None:
     assert node.http("GET", PROBLEMS)["mutes"] == []
 
 
-def test_a_tenant_sees_only_its_own_problems_and_cannot_mute_them(start_node: Callable[..., Node]) -> None:
+def test_a_tenant_sees_and_mutes_only_its_own_problems(start_node: Callable[..., Node], tmp_path: Path) -> None:
     node = start_node("--require-auth")
 
     def sign_in(user: str, *grant: str) -> dict[str, str]:
@@ -131,7 +131,18 @@ def test_a_tenant_sees_only_its_own_problems_and_cannot_mute_them(start_node: Ca
         seen = node.http("GET", PROBLEMS + query, headers=shop)
         assert ("bank" in json.dumps(seen), with_code(seen, "erasure_failed")) == (False, []), query
     mute = {"problem": own["id"], "duration_ms": 3_600_000}
-    assert [node.http_error("POST", MUTES, mute, user).status for user in (shop, monitor, None)] == [403, 403, 401]
+    reader = sign_in("bob", "--consume", "shop")
+    assert [node.http_error("POST", MUTES, mute, user).status for user in (reader, monitor, None)] == [403, 403, 401]
+    for other in foreign["id"], "dead_letters", "erasure_failed:1", "limit_nearly_reached:shop:1", "dead_letters:andyx://?/p/c/t":
+        for duration_ms in 0, 1_000:
+            assert node.http_error("POST", MUTES, {"problem": other, "duration_ms": duration_ms}, shop).status == 403, other
+    node.http("POST", MUTES, mute, headers=shop)
+    assert await_problem(node, "dead_letters", monitor, id=own["id"])["muted_until"]
+    password = tmp_path / "password"
+    password.write_text("a long password\n")
+    unmuted = run_program(CLI, "--server", node.native, "--user", "alice", "--password-file", password, "problems", "unmute", own["id"])
+    assert unmuted.returncode == 0, unmuted.stderr
+    await_problem(node, "dead_letters", monitor, id=own["id"], muted_until=None)
     assert node.http_error("GET", PROBLEMS).status == 401
 
 

@@ -102,7 +102,7 @@ Outcome await_drain(Session& session, const ClusterDrain& command) {
       return finish(tools::kDone, name + " is drained and can be removed");
     } else if (node.note.starts_with(kDrainBlockedNote)) {
       return finish(tools::kRefused, name + ' ' + node.note);
-    } else if (node.note.contains("key index")) {
+    } else if (!node.note.empty()) {
       progress += ", and " + node.note;
     }
     if (!wait.pause(progress)) return finish(tools::kTimedOut, progress);

@@ -47,6 +47,7 @@ void StateUpkeep::report_partitions() {
   Problems losses, mirrors;
   for (const auto& [id, partition] : loop_.partitions()) {
     const Topic& topic = partition->topic();
+    partition->limit_message_ids();
     if (partition->is_main() && partition->lost_messages().count() > 0)
       losses.push_back(loss_problem(loop_.image(), topic, id, partition->index(),
                                     partition->lost_messages().count()));

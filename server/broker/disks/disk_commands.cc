@@ -130,11 +130,7 @@ void DiskCommands::add(Queued command) {
                 {{"directory", directory}, {"error", added.error().message}});
       return adding.done(std::unexpected(added.error()));
     }
-    const bool is_listed = std::ranges::count(node_.config.disks, directory) > 0;
-    adding.done(DiskOutcome{
-        .note = is_listed ? ""
-                          : "add the directory to --disks of this node, or its replicas will be "
-                            "offline after the next start"});
+    adding.done(DiskOutcome{});
   });
 }
 

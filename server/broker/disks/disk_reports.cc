@@ -10,6 +10,7 @@
 #include "protocol/base/count_text.h"
 #include "server/broker/disks/disk_commands.h"
 #include "server/broker/loop/node.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/metadata/controller.h"
 
 namespace andyx::server {
@@ -20,12 +21,8 @@ StorageTrouble trouble_of_offline_disk(const Node& node, const NodeDisk& disk,
                                        const std::string& name, const DiskState& state) {
   const std::string problem = fmt::format("the disk {} is offline ({})", name, state.status.state);
   const std::string arguments = fmt::format("{} {}", node.config.node_id, disk.path);
-  if (state.replicas == 0 && (state.is_given_up || !disk.is_unlisted) &&
-      std::ranges::count(node.config.disks, disk.path) == 0)
+  if (state.replicas == 0 && std::ranges::count(node.config.disks, disk.path) == 0)
     return {problem, "no replica depends on it, and the next start of the node forgets it"};
-  if (disk.is_unlisted && !disk.shard)
-    return {problem, "add it to --disks, and run andyx-cli cluster disk add " + arguments +
-                         " or restart the node"};
   if (state.replicas == 0)
     return {problem,
             "no replica depends on it. Repair or replace it and run andyx-cli cluster disk add " +
@@ -38,16 +35,19 @@ StorageTrouble trouble_of_offline_disk(const Node& node, const NodeDisk& disk,
                   arguments)};
 }
 
-void note_kept_copies(const Node& node, std::vector<std::string>& notes) {
+void note_kept_copies(const Node& node, Problems& all) {
+  const NodeId id = node.config.node_id;
   constexpr std::size_t kMaxListedCopies = 10;
   if (!node.kept_logs_note.empty())
-    notes.push_back("keeps logs that the restored metadata does not assign to it: " +
-                    node.kept_logs_note);
+    all.push_back(node_problem(
+        problems::kLogsKept, id,
+        "keeps logs that the restored metadata does not assign to it: " + node.kept_logs_note));
   if (!node.disk_commands) return;
   if (const auto stores = node.disk_commands->replaced_stores(); !stores.empty())
-    notes.push_back(
+    all.push_back(node_problem(
+        problems::kMetadataKept, id,
         fmt::format("keeps the metadata from before a recovery in {}, which you can delete",
-                    fmt::join(stores | std::views::take(kMaxListedCopies), ", ")));
+                    fmt::join(stores | std::views::take(kMaxListedCopies), ", "))));
   const auto kept = node.disk_commands->kept_copies();
   if (kept->empty()) return;
   std::vector<std::string> listed;
@@ -55,10 +55,20 @@ void note_kept_copies(const Node& node, std::vector<std::string>& notes) {
     listed.push_back(fmt::format("{} ({}) on {}", copy.name(), copy.offsets(), copy.directory));
   if (kept->size() > listed.size())
     listed.push_back(fmt::format("and {} more", kept->size() - listed.size()));
-  notes.push_back(fmt::format(
-      "keeps an earlier copy of {}: no replica of such a partition can move to that disk until you "
-      "run andyx-cli cluster disk return-to-copy or delete-copy",
-      fmt::join(listed, ", ")));
+  all.push_back(node_problem(
+      problems::kCopiesKept, id,
+      fmt::format(
+          "keeps an earlier copy of {}: no replica of such a partition can move to that disk until you "
+          "run andyx-cli cluster disk return-to-copy or delete-copy",
+          fmt::join(listed, ", "))));
+}
+
+// The order is that in which report_disks() selects the trouble.
+const ProblemKind& kind_of_trouble(const DiskReport& disk) {
+  if (disk.is_offline()) return problems::kDiskFailed;
+  if (disk.status.error == ErrorCode::kDiskFull) return problems::kDiskFull;
+  const bool stores = why_it_stores_nothing(disk.status, disk.path).empty();
+  return stores && disk.status.lost_stretches > 0 ? problems::kDiskCorrupt : problems::kDiskSlow;
 }
 
 }  // namespace
@@ -163,42 +173,46 @@ std::vector<std::string> unavailable_partitions(const Node& node) {
   return topics;
 }
 
-std::string disk_note(const Node& node) {
+Problems disk_problems(const Node& node) {
   if (node.disks == nullptr) return {};
-  std::vector<std::string> notes;
+  Problems found;
   for (const DiskReport& disk : report_disks(node)) {
+    const auto add = [&](const ProblemKind& kind, const std::string& note) {
+      found.push_back(node_problem(kind, node.config.node_id, note, disk.path));
+    };
     const std::string replicas = count_text(disk.replicas, "replica");
     if (!disk.trouble.problem.empty() && disk.path != node.config.data_dir)
-      notes.push_back(fmt::format("reports that {}, with {}: {}", disk.trouble.problem, replicas,
-                                  disk.trouble.remedy));
-    else if (node.disks->disks()[disk.index].is_unlisted)
-      notes.push_back(fmt::format(
-          "uses the disk {}, which is not in --disks: add it there before the next start",
-          disk.path));
+      add(kind_of_trouble(disk), fmt::format("reports that {}, with {}: {}", disk.trouble.problem,
+                                             replicas, disk.trouble.remedy));
     else if (disk.is_draining && disk.replicas > 0)
-      notes.push_back(
+      add(problems::kDiskDraining,
           fmt::format("is draining the disk {}, which still has {}", disk.path, replicas));
     else if (disk.is_draining && !node.kept_logs.empty())
-      notes.push_back(fmt::format(
-          "has no replicas on the disk {}, but may keep logs there that the metadata does not list",
-          disk.path));
+      add(problems::kDiskDraining,
+          fmt::format(
+              "has no replicas on the disk {}, but may keep logs there that the metadata does not list",
+              disk.path));
     else if (disk.is_draining && disk.path != node.config.data_dir)
-      notes.push_back(fmt::format(
-          "has drained the disk {}, which can be removed from --disks and --drain-disks",
-          disk.path));
+      add(problems::kDiskDrained,
+          fmt::format(
+              "has drained the disk {}, which can be removed from --disks and --drain-disks",
+              disk.path));
     if (const StorageTrouble warning = disk.warning(); !warning.problem.empty())
-      notes.push_back(fmt::format("reports that {}: {}", warning.problem, warning.remedy));
+      add(problems::kSortingBehind,
+          fmt::format("reports that {}: {}", warning.problem, warning.remedy));
   }
-  note_kept_copies(node, notes);
+  note_kept_copies(node, found);
   if (const std::vector<std::string> all = unavailable_partitions(node); !all.empty()) {
     constexpr std::ptrdiff_t kMaxListed = 10;
     const std::set topics(all.begin(), all.end());
     const auto end = std::next(topics.begin(), std::min(std::ssize(topics), kMaxListed));
-    notes.push_back(fmt::format("cannot serve {} of {}{}", count_text(all.size(), "partition"),
-                                fmt::join(topics.begin(), end, ", "),
-                                end == topics.end() ? "" : " and other topics"));
+    found.push_back(
+        node_problem(problems::kReplicasOffline, node.config.node_id,
+                     fmt::format("cannot serve {} of {}{}", count_text(all.size(), "partition"),
+                                 fmt::join(topics.begin(), end, ", "),
+                                 end == topics.end() ? "" : " and other topics")));
   }
-  return fmt::format("{}", fmt::join(notes, "; "));
+  return found;
 }
 
 }  // namespace andyx::server

@@ -6,6 +6,7 @@
 
 #include "server/base/storage_trouble.h"
 #include "server/broker/disks/disk_set.h"
+#include "server/core/cluster/problem.h"
 
 namespace andyx::server {
 
@@ -38,8 +39,8 @@ struct DiskReport : DiskState {
 std::vector<DiskReport> report_disks(const Node& node);
 
 // Returns the troubles of the additional disks, the warnings of all disks, the progress of drains
-// and the kept copies, to follow "node N".
-std::string disk_note(const Node& node);
+// and the kept copies.
+Problems disk_problems(const Node& node);
 
 // Returns the topic of each partition that this node should lead, but has on an offline disk.
 std::vector<std::string> unavailable_partitions(const Node& node);

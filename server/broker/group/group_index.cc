@@ -28,13 +28,24 @@ std::string shown_member_name(GroupType type, const GroupMemberView& member) {
 }
 
 std::size_t indexed_bytes(const GroupOnTopic& group) {
-  return 320 + 2 * group.name.size() + 12 * group.offsets.size() + 200 * group.members.size();
+  return 320 + 2 * group.name.size() + 20 * group.offsets.size() + 200 * group.members.size();
 }
 
 std::string_view group_name_of(const GroupsByTopic::Group& group) { return group->name; }
 
 std::tuple<bool, TimeUs, std::string_view> rank_of_group(const GroupOnTopic& group) {
   return {group.members.empty(), -group.committed_us, group.name};
+}
+
+// `earlier` is in the order of topic ids.
+TimeUs first_commit_us(const CommittedOffset& committed,
+                       std::span<const GroupsByTopic::Group> earlier) {
+  const auto part = std::ranges::lower_bound(earlier, committed.of.topic, {}, &GroupOnTopic::topic);
+  if (part == earlier.end() || (*part)->topic != committed.of.topic) return committed.committed_us;
+  const auto index = (*part)->index_of(committed.of.partition);
+  return index && std::cmp_equal((*part)->offsets[*index], committed.offset)
+             ? (*part)->advanced_us[*index]
+             : committed.committed_us;
 }
 
 }  // namespace
@@ -46,7 +57,8 @@ std::string missing_groups_note(CoordinatorSet missing) {
       missing.count(), missing.size());
 }
 
-std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const GroupView& group) {
+std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const GroupView& group,
+                                                 std::span<const GroupsByTopic::Group> earlier) {
   std::map<TopicId, GroupOnTopic> found;
   for (const CommittedOffset& committed : group.offsets) {
     GroupOnTopic& on_topic = found[committed.of.topic];
@@ -54,6 +66,7 @@ std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const Group
     if (committed.offset < 0) continue;
     on_topic.partitions.push_back(committed.of.partition);
     on_topic.offsets.push_back(static_cast<Offset>(committed.offset));
+    on_topic.advanced_us.push_back(first_commit_us(committed, earlier));
   }
   for (const GroupMemberView& member : group.members) {
     for (const AssignedTopic& assigned : member.assigned) {
@@ -75,6 +88,7 @@ std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const Group
     on_topic.topic = id;
     on_topic.is_foreign = key.name_space != component_of(topic->name);
     on_topic.is_share = group.type == GroupType::kShare;
+    on_topic.assigns_itself = group.protocol_type.empty();
     on_topic.name = on_topic.is_share ? share_subscription_name(key.name_space, key.id, topic->name)
                                       : subscription_name(key, *topic);
     parts.push_back(
@@ -90,12 +104,16 @@ GroupKey key_of_group(const GroupOnTopic& group, const Topic& topic) {
   return {name.substr(0, end), name.substr(end + 1)};
 }
 
-std::optional<Offset> GroupOnTopic::offset_of(std::uint32_t partition) const {
-  if (partition < partitions.size() && partitions[partition] == partition)
-    return offsets[partition];
+std::optional<std::size_t> GroupOnTopic::index_of(std::uint32_t partition) const {
+  if (partition < partitions.size() && partitions[partition] == partition) return partition;
   const auto at = std::ranges::lower_bound(partitions, partition);
   if (at == partitions.end() || *at != partition) return std::nullopt;
-  return offsets[static_cast<std::size_t>(at - partitions.begin())];
+  return static_cast<std::size_t>(at - partitions.begin());
+}
+
+std::optional<Offset> GroupOnTopic::offset_of(std::uint32_t partition) const {
+  const auto index = index_of(partition);
+  return index ? std::optional(offsets[*index]) : std::nullopt;
 }
 
 const GroupsByTopic::Lists& GroupsByTopic::lists_of(TopicId topic) const {
@@ -140,8 +158,10 @@ void GroupIndex::apply(const Image& image, std::uint32_t partition, const GroupP
     for (const auto& [key, parts] : std::exchange(known, {})) remove(parts);
   }
   for (const GroupView& view : page.groups) {
-    if (const auto before = known.extract(view.key)) remove(before.mapped());
-    std::vector<Group> parts = split_by_topic(image, view);
+    std::vector<Group> earlier;
+    if (const auto before = known.extract(view.key)) earlier = std::move(before.mapped());
+    remove(earlier);
+    std::vector<Group> parts = split_by_topic(image, view, earlier);
     for (const Group& part : parts) {
       changes_[part->topic].added.push_back(part);
       bytes_ += indexed_bytes(*part);

@@ -32,13 +32,17 @@ struct GroupOnTopic {
 
   std::string name;  // as it is shown among the topic's subscriptions, such as kafka:billing
   TopicId topic = 0;
-  bool is_share = false;    // it is a real subscription, and only its members are here
-  bool is_foreign = false;  // it belongs to another namespace than the topic
-  TimeUs committed_us = 0;  // of the latest commit
+  bool is_share = false;        // it is a real subscription, and only its members are here
+  bool is_foreign = false;      // it belongs to another namespace than the topic
+  TimeUs committed_us = 0;      // of the latest commit
+  bool assigns_itself = false;  // it only stores offsets, so its consumers are never members
   std::vector<std::uint32_t> partitions{};  // that have an offset, in ascending order
   std::vector<Offset> offsets{};
+  std::vector<TimeUs> advanced_us{};  // of the earliest known commit of each of these offsets
   std::vector<Member> members{};
 
+  // Returns the position in `partitions`, `offsets` and `advanced_us`.
+  std::optional<std::size_t> index_of(std::uint32_t partition) const;
   std::optional<Offset> offset_of(std::uint32_t partition) const;
 };
 
@@ -91,7 +95,9 @@ class GroupsByTopic {
 };
 
 // Returns the parts of a group, one for each topic on which it has offsets or assignments.
-std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const GroupView& group);
+// `earlier` is the previous result for this group, if there is one.
+std::vector<GroupsByTopic::Group> split_by_topic(
+    const Image& image, const GroupView& group, std::span<const GroupsByTopic::Group> earlier = {});
 // Returns the namespace and the id of a consumer group.
 GroupKey key_of_group(const GroupOnTopic& group, const Topic& topic);
 

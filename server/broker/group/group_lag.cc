@@ -14,6 +14,7 @@ namespace {
 constexpr std::size_t kAgeSearchBytes = 65'536;
 constexpr int kMaxFurtherAgeReads = 3;
 constexpr std::size_t kMaxAppendTimes = 65'536;
+constexpr std::string_view kGroupLacksConsumer = "no consumer is attached";
 
 AppendTimes::key_type append_time_key(const PartitionLog& partition, Offset offset) {
   return {partition.id(), partition.core().epoch(), offset};
@@ -77,7 +78,7 @@ GroupLag group_lag(PartitionLog& partition, const GroupOnTopic& group) {
   // The transaction may be the reason why the group has had nothing to commit.
   if (!position && is_held_by_transaction(partition)) state = kWaitsForTransaction;
   if (partition.reader().tiered().is_unreadable(next)) state = kWaitsForObjectStore;
-  return {next, end - next, assigned ? state : "no consumer is attached"};
+  return {next, end - next, assigned ? state : kGroupLacksConsumer};
 }
 
 std::string_view group_state(PartitionLog& partition, const GroupLag& lag, std::uint64_t messages) {
@@ -87,6 +88,21 @@ std::string_view group_state(PartitionLog& partition, const GroupLag& lag, std::
       lag.next <= stable && stable + messages <= partition.core().committed_offset();
   const bool waits = lag.blocked.empty() && is_at_stable && is_held_by_transaction(partition);
   return waits ? kWaitsForTransaction : lag.blocked;
+}
+
+bool is_group_held_up(PartitionLog& partition, const GroupOnTopic& group, GroupLag lag,
+                      std::uint64_t messages) {
+  if (group.assigns_itself && lag.blocked == kGroupLacksConsumer) lag.blocked = {};
+  return !group_state(partition, lag, messages).empty();
+}
+
+std::uint64_t group_stall_ms(const GroupOnTopic& group, std::uint32_t partition,
+                             std::uint64_t age_ms) {
+  const auto index = group.index_of(partition);
+  if (!index) return 0;
+  const TimeUs stored_us = net::wall_time_us() - static_cast<TimeUs>(age_ms * 1'000);
+  const TimeUs stall_us = group.committed_us - std::max(stored_us, group.advanced_us[*index]);
+  return static_cast<std::uint64_t>(std::max<TimeUs>(stall_us, 0)) / 1'000;
 }
 
 bool is_age_known(PartitionLog& partition, Offset offset) {

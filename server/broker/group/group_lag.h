@@ -30,6 +30,15 @@ GroupLag group_lag(PartitionLog& partition, const GroupOnTopic& group);
 // Returns the state to show, given the number of `messages` that measure_lag_from() has counted.
 std::string_view group_state(PartitionLog& partition, const GroupLag& lag, std::uint64_t messages);
 
+// Returns whether anything but the group's own consumers keeps it from advancing.
+bool is_group_held_up(PartitionLog& partition, const GroupOnTopic& group, GroupLag lag,
+                      std::uint64_t messages);
+
+// Returns for how long the group has kept committing on the topic while it left this partition's
+// oldest message, which is `age_ms` old, where it was. The time between commits does not count.
+std::uint64_t group_stall_ms(const GroupOnTopic& group, std::uint32_t partition,
+                             std::uint64_t age_ms);
+
 // Returns whether find_age() probably needs no read from disk.
 bool is_age_known(PartitionLog& partition, Offset offset);
 

@@ -61,7 +61,7 @@ void GroupLosses::count(const Deletion& deletion, const GroupsByTopic& groups) {
         partition_.reader().skipped().others_in(std::max(next, deletion.from), deletion.to);
     if (lost == 0) continue;
     counts[group->name][partition_.index()] += lost;
-    loop.node().expired.add(lost);
+    report_(lost);
   }
 }
 

@@ -6,7 +6,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <utility>
 
 #include "protocol/base/ids.h"
 
@@ -26,7 +28,10 @@ class GroupLosses {
     bool has_markers = false;
   };
 
-  explicit GroupLosses(PartitionLog& partition) : partition_(partition) {}
+  using Report = std::function<void(std::uint64_t messages)>;
+
+  GroupLosses(PartitionLog& partition, Report report)
+      : partition_(partition), report_(std::move(report)) {}
 
   void add(const Deletion& deletion);
   // Starts to count the deletions so far. With many groups, it lets them accumulate for a while.
@@ -36,6 +41,7 @@ class GroupLosses {
   void count(const Deletion& deletion, const GroupsByTopic& groups);
 
   PartitionLog& partition_;
+  Report report_;
   std::optional<Deletion> uncounted_;
   std::optional<std::uint64_t> next_count_ms_ = 0;  // empty while the groups are being queried
 };

@@ -26,13 +26,14 @@ Result<DedupWindow> recover_dedup(storage::StorageShard& shard, storage::LogId l
   const LogSource source(shard, log);
   const Offset end = state->end_offset;
   Offset from = std::max(covered, state->start_offset);
-  if (covered == 0) {
+  if (covered == 0 || end - from > limits::kMaxDedupRebuildMessages) {
     const auto begin = source.find_time(now_us - TimeUs{window_ms} * 1'000);
     ANDYX_TRY(begin);
     from = std::max(from, *begin);
   }
-  if (end - std::min(from, end) > limits::kMaxDedupIdsPerPartition)
-    from = end - limits::kMaxDedupIdsPerPartition;
+  // The rows are written with every snapshot of the producers, which bounds the log after them.
+  if (covered == 0 && end - std::min(from, end) > limits::kMaxDedupRebuildMessages)
+    from = end - limits::kMaxDedupRebuildMessages;
   const auto record = [&](const SharedBytes& bytes, const batch::Header& header) {
     window.record(message_ids(bytes.span(), header), header.base_offset, header.append_time_us);
     return true;

@@ -17,6 +17,7 @@
 #include "server/base/clock_status.h"
 #include "server/base/config.h"
 #include "server/base/expired_messages.h"
+#include "server/base/incidents.h"
 #include "server/base/limit_monitor.h"
 #include "server/base/memory_budget.h"
 #include "server/base/node_problems.h"
@@ -24,7 +25,6 @@
 #include "server/broker/loop/allowance.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/loop/node_pace.h"
-#include "server/broker/loop/partitioner_watch.h"
 #include "server/broker/loop/producer_ids.h"
 #include "server/broker/loop/replication_throttle.h"
 #include "server/cluster/metadata_pulls.h"
@@ -118,10 +118,10 @@ struct Node {
   std::atomic<bool> stopping{false};  // its mains go to others, then it takes no more
   std::atomic<std::uint64_t> next_connection_id{1};
   std::atomic<std::uint32_t> connections{0};
-  ExpiredMessages expired;
+  mutable ExpiredMessages expired;
   ClockStatus clock;
   const std::shared_ptr<NodeProblems> problems = std::make_shared<NodeProblems>();
-  PartitionerWatch partitioners;
+  mutable Incidents incidents;
   ReplicationThrottle leader_throttle{"leader"}, follower_throttle{"follower"};
   LimitMonitor limit_monitor;
   std::atomic<std::uint64_t> metadata_store_repairs{0};

@@ -6,6 +6,7 @@
 #include "server/broker/loop/core_loop.h"
 #include "server/core/batch/views.h"
 #include "server/core/cluster/problem_kinds.h"
+#include "server/core/partition/partitioner_evidence.h"
 
 namespace andyx::server {
 namespace {
@@ -20,15 +21,30 @@ Problem describe_mismatch(const Topic& topic, batch::Partitioner used) {
       fmt::format(
           "Run andyx-cli topic settings {} --set partitioner={}, or configure those producers to match the setting. Otherwise, messages and tombstones from other clients go to other partitions.",
           topic.name.path(), name)};
-  found.set_topic(topic);
-  found.subject = found.topic;
+  found.subject = topic.name.path();
   return found;
+}
+
+void report_mismatch(Node& node, const Topic& topic, batch::Partitioner used) {
+  const auto describe = [used](const Topic& now, std::uint64_t) -> std::optional<Problem> {
+    if (!now.effective.compaction.enabled() ||
+        now.effective.partitioner == std::to_underlying(used))
+      return std::nullopt;
+    return describe_mismatch(now, used);
+  };
+  const bool is_new = node.incidents.add({.code = problems::kPartitionerMismatch.code,
+                                          .topic = topic.id,
+                                          .shown_for_ms = 24 * Incident::kHourMs,
+                                          .describe = describe});
+  if (!is_new || topic.effective.compaction.enabled()) return;
+  const Problem found = describe_mismatch(topic, used);
+  log::info(found.summary, {{"remedy", found.remedy}});
 }
 
 }  // namespace
 
-void PartitionerWatch::sample(CoreLoop& here, const Topic& topic, std::uint32_t partition,
-                              const SharedBytes& batch) {
+void sample_partitioner(CoreLoop& here, const Topic& topic, std::uint32_t partition,
+                        const SharedBytes& batch) {
   constexpr std::uint64_t kSampleEveryMs = 10'000;
   constexpr std::uint32_t kInitialSamples = 64, kKeysPerSample = 128;
   const auto partitions = static_cast<std::uint32_t>(topic.partitions().size());
@@ -49,33 +65,8 @@ void PartitionerWatch::sample(CoreLoop& here, const Topic& topic, std::uint32_t 
        ++index) {
     if (!reader->read(index, record) || !record.key || record.key->empty()) continue;
     if (const auto used = samples.evidence.add(*record.key, partition, partitions, configured))
-      return report(here.image(), topic, *used);
+      return report_mismatch(here.node(), topic, *used);
   }
-}
-
-void PartitionerWatch::report(const Image& image, const Topic& topic, batch::Partitioner used) {
-  const std::scoped_lock lock(mutex_);
-  if (!mismatches_.insert_or_assign(topic.id, Mismatch{used, net::monotonic_ns()}).second) return;
-  if (const Problem found = describe_mismatch(topic, used); !topic.effective.compaction.enabled())
-    log::info(found.summary, {{"remedy", found.remedy}});
-  if (mismatches_.size() < prune_at_) return;
-  std::erase_if(mismatches_, [&image](const auto& each) { return !image.find_topic(each.first); });
-  prune_at_ = std::max(prune_at_, 2 * mismatches_.size());
-}
-
-Problems PartitionerWatch::list(const Image& image) const {
-  constexpr std::uint64_t kShownForNs = 86'400'000'000'000;
-  const std::scoped_lock lock(mutex_);
-  Problems listed;
-  for (const auto& [id, mismatch] : mismatches_) {
-    const auto topic = image.find_topic(id);
-    const auto& [used, noticed_ns] = mismatch;
-    if (topic && topic->effective.compaction.enabled() &&
-        topic->effective.partitioner != std::to_underlying(used) &&
-        net::monotonic_ns() - noticed_ns < kShownForNs)
-      listed.push_back(describe_mismatch(*topic, used));
-  }
-  return listed;
 }
 
 }  // namespace andyx::server

@@ -20,6 +20,7 @@
 #include "server/broker/memory/memory_gate.h"
 #include "server/broker/memory/read_ahead_shares.h"
 #include "server/broker/memory/write_window.h"
+#include "server/core/partition/dedup_memory.h"
 
 namespace andyx::server {
 
@@ -43,6 +44,7 @@ class MemoryGovernor {
   MemoryGovernor(MemoryBudget& budget, const Config& config);
 
   std::uint64_t limit_bytes() const { return limit_bytes_; }
+  DedupMemory& dedup_memory() { return dedup_memory_; }
   MemoryGate& gate(Share share) { return gates_[static_cast<std::size_t>(share)]; }
   const MemoryGate& gate(Share share) const { return gates_[static_cast<std::size_t>(share)]; }
 
@@ -106,6 +108,7 @@ class MemoryGovernor {
 
   MemoryBudget& budget_;
   const std::uint64_t limit_bytes_;
+  DedupMemory dedup_memory_{DedupMemory::ids_for(limit_bytes_)};
   const std::size_t capacity_bytes_, max_throttled_bytes_;
   // Reservations are counted apart from the buffers of connections that wait for one. Those buffers
   // could otherwise fill the share, and no request would ever be received completely.

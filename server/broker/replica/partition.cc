@@ -239,6 +239,7 @@ void Partition::append(const PartitionCore::Produced& produced, const batch::Hea
   if (auto row = log_.appended(stored, batch, acks, token)) puts.push_back(std::move(*row));
   if (discards_.at_risk(acks))
     puts.push_back(discards_.will_acknowledge({produced.epoch, produced.end_offset}));
+  if ((header.flags & batch::kFlagMessageIds) != 0) limit_message_ids();
   write(stored, std::move(batch), std::move(puts), Awaited::kYes);
   log_.act();
 }
@@ -250,6 +251,7 @@ void Partition::store(const batch::Header& header, SharedBytes batch,
   if (core_.dedup().on()) ids = message_ids(batch.span(), header);
   if (header.lost()) count_lost(header, puts);
   core_.replicated(header, ids);
+  if (!ids.empty()) limit_message_ids();
   write(header, std::move(batch), std::move(puts), awaited);
 }
 

@@ -23,6 +23,7 @@
 #include "server/broker/replication/take_over.h"
 #include "server/broker/subscription/subscribed_log.h"
 #include "server/broker/tiering/partition_tier.h"
+#include "server/core/partition/dedup_memory.h"
 
 namespace andyx::server {
 
@@ -76,6 +77,8 @@ class Partition final : public SubscribedLog, private CompactionLimits {
   // The topic is gone: answers everybody, frees the space.
   void close_deleted();
   void snapshot_producers() { producer_snapshot_.request(); }
+  // Makes the deduplication window fit into its share of the memory, and reports early evictions.
+  void limit_message_ids();
   void expire_producers(TimeUs now_us) {
     if (core_.durable_offset() != core_.end_offset()) return;
     core_.dedup().expire(now_us);
@@ -175,6 +178,7 @@ class Partition final : public SubscribedLog, private CompactionLimits {
   Retention retention_{loop_, *this, core_.end_offset()};
   Compaction compaction_{*this, *this, log_.marks()};
   PartitionTier tier_{*this, remote_};
+  DedupMemory::Share dedup_share_;
   WatchedWork watched_move_;
   NodeId moving_to_ = 0;
   Offset least_move_lag_ = kNoOffset;

@@ -68,10 +68,34 @@ Result<RetentionCore::Found> find_all(const LogSource& source, const RetentionCo
   return found;
 }
 
+// Counts the messages that are not due yet, before those below `to` are deleted. It reads only one
+// chunk of the index, so the count can be too low. Subscriptions count such messages themselves.
+void count_unsubscribed_delays(Partition& partition, Offset to) {
+  DueIndex& index = partition.due_index();
+  const Offset from = std::max(index.oldest_pending(), partition.core().start_offset());
+  if (from >= to) return;
+  index.scan({net::wall_time_us(), kNoOffset}, std::nullopt,
+             [&partition, from, to,
+              cancelled = partition.subscriptions().cancellations().core().cancelled()](
+                 const Result<DueIndex::Chunk>& chunk) {
+               if (!chunk) return;
+               const auto lost = std::ranges::count_if(chunk->rows, [&](const DueKey& row) {
+                 return row.offset >= from && row.offset < to && !cancelled.contains(row.offset);
+               });
+               if (lost > 0)
+                 partition.cursor_log().add_retention_loss(static_cast<std::uint64_t>(lost));
+             });
+}
+
 }  // namespace
 
 Retention::Retention(CoreLoop& loop, Partition& partition, Offset end)
-    : loop_(loop), partition_(partition), core_(end), group_losses_(partition) {}
+    : loop_(loop),
+      partition_(partition),
+      core_(end),
+      group_losses_(partition, [&partition](std::uint64_t messages) {
+        partition.cursor_log().add_retention_loss(messages);
+      }) {}
 
 void Retention::every_second(TimeUs now_us, std::size_t& reads_left) {
   if (!core_.active()) return;
@@ -127,6 +151,8 @@ Offset Retention::soft_limit() {
 void Retention::advance() {
   const Offset needed = soft_limit(), before = partition_.core().start_offset();
   const bool has_markers = partition_.reader().has_transactions();
+  if (partition_.subscriptions().empty())
+    count_unsubscribed_delays(partition_, core_.start(needed));
   if (is_dead_letter_topic(partition_.topic_name()))
     advance_dead_letter_topic(needed);
   else
@@ -158,7 +184,7 @@ void Retention::advance_dead_letter_topic(Offset needed) {
     // From its ack floor on, a subscription reports the loss to the cluster status itself.
     const std::uint64_t unreported = count_below(std::min(to, lowest_ack_floor));
     const std::uint64_t expired = unreported + count_below(to);
-    if (unreported > 0) loop_.node().expired.add(unreported);
+    if (unreported > 0) partition_.cursor_log().add_retention_loss(unreported);
     if (expired > 0) partition_.cursor_log().set_expired_dead_letters({before.count + expired, to});
     loop_.topic_counters().of(partition_.topic_id()).expired_dead_letters += expired;
     unlogged_dead_letters_ += expired;

@@ -123,6 +123,7 @@ Result<CursorLog::Content> CursorLog::read(storage::StorageShard& shard, Partiti
     if (record->covered != 0) content.snapshot = record->covered;
     content.expired_dead_letters =
         std::max(content.expired_dead_letters, record->expired_dead_letters);
+    content.retention_loss = record->retention_loss;
     content.log_start = std::max(content.log_start, record->log_start);
     if (record->note.version != 0) content.note = std::move(record->note);
     if (record->skipped) content.skipped = std::move(*record->skipped);
@@ -137,6 +138,9 @@ Result<CursorLog::Content> CursorLog::read(storage::StorageShard& shard, Partiti
 
 CursorLog::Content CursorLog::take_content() {
   expired_dead_letters_ = content_->expired_dead_letters;
+  retention_loss_ = content_->retention_loss;
+  if (retention_loss_.messages > 0)
+    loop_.node().expired.set(partition_.topic_id(), partition_.index(), retention_loss_);
   log_start_ = content_->log_start;
   note_ = committed_note_ = content_->note;
   loaded_bytes_ = content_->bytes;
@@ -332,6 +336,14 @@ void CursorLog::set_expired_dead_letters(ExpiredDeadLetters total) {
   schedule();
 }
 
+void CursorLog::add_retention_loss(std::uint64_t messages) {
+  retention_loss_.add(messages, net::wall_time_us());
+  loop_.node().expired.set(partition_.topic_id(), partition_.index(), retention_loss_);
+  if (closed_ || !partition_.serving()) return;
+  record_due_ = true;
+  schedule();
+}
+
 void CursorLog::record_log_start(Confirmed confirmed) {
   log_start_ = {partition_.core().epoch(), partition_.core().start_offset(), keys_start_};
   prove_main(std::move(confirmed));
@@ -502,8 +514,9 @@ void CursorLog::add_record(std::span<const CursorChange> changes, protocol::Acks
   assert(round_);
   const TimeUs now_us = net::wall_time_us();
   told_due_ = partition_.due_index().removed_to();
-  const auto payload = encode_cursor_record(changes, told_due_, snapshot, expired_dead_letters_,
-                                            log_start_, round_->note, round_->skipped);
+  const auto payload = encode_cursor_record(
+      changes, told_due_, snapshot, expired_dead_letters_, log_start_, round_->note,
+      round_->skipped, retention_loss_.is_recent(now_us) ? retention_loss_ : RetentionLoss{});
   batch::BatchBuilder builder;
   const auto added =
       builder.add({.payload = {reinterpret_cast<const char*>(payload.data()), payload.size()},

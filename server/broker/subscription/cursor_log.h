@@ -45,6 +45,7 @@ class CursorLog final : private ReplicatedLog::Owner {
     std::vector<std::size_t> gaps;      // for each corrupt or lost range, the changes before it
     std::optional<Offset> heals_at;     // the first that another copy may have
     ExpiredDeadLetters expired_dead_letters{};
+    RetentionLoss retention_loss{};
     RecordedLogStart log_start{};
     MirrorNote note{};
     SkippedOffsets skipped{};
@@ -95,6 +96,8 @@ class CursorLog final : private ReplicatedLog::Owner {
   // Every record carries this total, so that it survives restarts and failovers.
   ExpiredDeadLetters expired_dead_letters() const { return expired_dead_letters_; }
   void set_expired_dead_letters(ExpiredDeadLetters total);
+  // Raises the problem retention_loss. While that lasts, every record carries the loss too.
+  void add_retention_loss(std::uint64_t messages);
   // Makes the partition's current start offset durable on the in-sync set. Every later record
   // carries it too, and a main applies it before it serves, so deleted messages cannot reappear.
   void record_log_start(Confirmed confirmed);
@@ -208,6 +211,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   std::shared_ptr<bool> proofs_ = std::make_shared<bool>();  // shared with each waiting proof
   std::optional<Error> closed_;
   ExpiredDeadLetters expired_dead_letters_;
+  RetentionLoss retention_loss_;
   RecordedLogStart log_start_;
   Offset keys_start_ = 0;
   MirrorNote note_, committed_note_;

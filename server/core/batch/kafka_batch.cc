@@ -111,6 +111,7 @@ struct Timestamps {
   bool has_expiry = false;
   std::vector<DelayedRecord> delayed;
   std::uint32_t malformed_delays = 0;
+  InvalidTimes invalid;
 };
 
 // The headers andyx-deliver-at of one record, of which the last valid one counts.
@@ -212,8 +213,13 @@ std::expected<Timestamps, KafkaRejection> check_kafka_records(ByteSpan records,
                               // Clients decode header names as strings.
                               names_are_text = names_are_text && is_utf8(name);
                               has_empty_name = has_empty_name || name.empty();
-                              if (name == kExpiresHeader) timestamps.has_expiry = true;
-                              if (name == kDeliverAtHeader) delay.add(value);
+                              if (name == kExpiresHeader) {
+                                timestamps.has_expiry = true;
+                                timestamps.invalid.check(kExpiresHeader, value);
+                              } else if (name == kDeliverAtHeader) {
+                                delay.add(value);
+                                timestamps.invalid.check(kDeliverAtHeader, value);
+                              }
                             });
     if (fault != nullptr) return reject_record(index, fault);
     if (!names_are_text) return reject_record(index, "a header name is not valid UTF-8");
@@ -340,7 +346,8 @@ std::expected<WrappedBatch, KafkaRejection> wrap_kafka_batch(ByteSpan produced,
   }
   seal_stored(bytes, header);
   return WrappedBatch{header, std::move(bytes), timestamps->malformed_delays,
-                      static_cast<std::uint32_t>(wanted_delays - delayed.size())};
+                      static_cast<std::uint32_t>(wanted_delays - delayed.size()),
+                      timestamps->invalid};
 }
 
 void stamp_log_append_time(SharedBytes& batch, Header& header) {

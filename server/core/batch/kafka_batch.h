@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/base/expiry_header.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/shared_bytes.h"
 #include "protocol/batch/batch_reader.h"
@@ -70,6 +71,7 @@ struct WrappedBatch {
   SharedBytes bytes;
   std::uint32_t malformed_delays = 0;  // records whose headers andyx-deliver-at are all invalid
   std::uint32_t undelayed = 0;         // records that are not due, but are stored without a delay
+  InvalidTimes invalid_times{};
 };
 
 // Verifies the records field of one partition in a Produce request, which must hold exactly one

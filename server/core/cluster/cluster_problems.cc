@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <algorithm>
+#include <initializer_list>
 #include <iterator>
 #include <utility>
 
@@ -12,26 +13,35 @@
 namespace andyx::server {
 namespace {
 
-// Removes the notes that contain `text` (see summarize() in cluster_status.cc), and returns them as
-// sentences. The controller can run another version, so its notes are available only as text.
-std::vector<std::string> take_notes(std::vector<std::string>& notes, std::string_view text) {
-  std::vector<std::string> taken;
-  std::erase_if(notes, [&](const std::string& note) {
-    if (note.contains(text)) taken.push_back(as_sentence(note));
-    return note.contains(text);
-  });
+// Removes the problems of these kinds from `all`, and returns them.
+Problems take_problems(Problems& all, std::initializer_list<const ProblemKind*> kinds) {
+  Problems taken;
+  for (Problem& one : std::exchange(all, {})) {
+    const bool is_wanted = std::ranges::count(kinds, one.code, &ProblemKind::code) > 0;
+    (is_wanted ? taken : all).push_back(std::move(one));
+  }
   return taken;
 }
 
-Problem offline_problem(const ClusterCondition& cluster) {
+void add_effects(Problem& cause, const Problems& effects) {
+  for (const Problem& one : effects) cause.effects.push_back(as_sentence(one.summary));
+}
+
+// Takes the problems of the offline nodes as effects, unless only operators may see them.
+Problem offline_problem(const ClusterCondition& cluster, Problems& reported) {
   Problem found(problems::kNodeOffline, {});
   std::vector<std::string> names;
   for (const ClusterCondition::Member& node : cluster.nodes) {
     if (node.is_alive) continue;
     found.nodes.push_back(node.id);
     names.push_back(fmt::format("{} ({})", node.id, node.address));
-    if (!node.note.empty())
-      found.effects.push_back(as_sentence(fmt::format("node {} {}", node.id, node.note)));
+    std::erase_if(reported, [&](const Problem& one) {
+      const bool is_effect = one.tenant.empty() && one.nodes == std::vector{node.id} &&
+                             (one.code == problems::kNodeNote.code ||
+                              problem_kind(one.code).former_code == problems::kNodeNote.code);
+      if (is_effect) found.effects.push_back(as_sentence(one.summary));
+      return is_effect;
+    });
   }
   const bool one = names.size() == 1;
   found.summary = fmt::format("{} {} {} offline", one ? "node" : "nodes", fmt::join(names, ", "),
@@ -40,41 +50,44 @@ Problem offline_problem(const ClusterCondition& cluster) {
 }
 
 // Reports the state of the partitions as effects if offline or sick nodes explain it.
-void add_availability_problems(const ClusterCondition& cluster, std::vector<std::string>& notes,
-                               Problems& all) {
-  const auto unavailable = take_notes(notes, " no main and cannot be written or read");
-  const auto under_replicated = take_notes(notes, " fewer in-sync replicas than ");
-  Problems causes = problems_of(cluster.findings);
-  for (const Problem& cause : causes) std::erase(notes, cause.summary);
-  if (Problem offline = offline_problem(cluster); !offline.nodes.empty()) {
-    std::erase(notes, count_text(offline.nodes.size(), "node is", "nodes are") + " offline");
+void add_availability_problems(const ClusterCondition& cluster, Problems& reported, Problems& all) {
+  const Problems unavailable = take_problems(reported, {&problems::kPartitionsUnavailable});
+  const Problems under_replicated = take_problems(reported, {&problems::kUnderReplicated});
+  Problems causes = take_problems(
+      reported, {&problems::kNodeUnreachable, &problems::kNodeSlow, &problems::kNodeUnstable,
+                 &problems::kConnectionsFailing, &problems::kLinkFailing});
+  take_problems(reported, {&problems::kNodeOffline});  // It only counts the nodes.
+  if (Problem offline = offline_problem(cluster, reported); !offline.nodes.empty())
     causes.insert(causes.begin(), std::move(offline));
-  }
   const auto cause = std::ranges::find(causes, true, &Problem::is_error);
   const bool is_explained = cause != causes.end();
   if (is_explained) {
-    for (const auto& effects :
-         {unavailable, under_replicated, take_notes(notes, " metadata voters are online")})
-      cause->effects.insert(cause->effects.end(), effects.begin(), effects.end());
+    add_effects(*cause, unavailable);
+    add_effects(*cause, under_replicated);
+    add_effects(*cause, take_problems(reported, {&problems::kVotersOffline}));
   }
   std::ranges::move(causes, std::back_inserter(all));
   if (is_explained) return;
-  if (!unavailable.empty()) all.emplace_back(problems::kPartitionsUnavailable, unavailable.front());
+  all.insert(all.end(), unavailable.begin(), unavailable.end());
   if (under_replicated.empty()) return;
-  Problem& found = all.emplace_back(problems::kUnderReplicated,
-                                    fmt::format("{}", fmt::join(under_replicated, " ")));
-  found.is_error = found.summary.contains("min-in-sync");
+  // The last one covers all affected partitions, and the first one is the most severe.
+  Problem& found = all.emplace_back(under_replicated.back());
+  found.is_error = under_replicated.front().is_error;
+  if (under_replicated.size() > 1)
+    found.summary =
+        as_sentence(under_replicated.front().summary) + ' ' + as_sentence(found.summary);
+}
+
+bool has_sick_verdict(const ClusterCondition& cluster, NodeId node) {
+  return std::ranges::any_of(cluster.problems, [node](const Problem& one) {
+    return one.nodes == std::vector{node} &&
+           (one.code == problems::kNodeUnreachable.code || one.code == problems::kNodeSlow.code ||
+            one.code == problems::kNodeUnstable.code);
+  });
 }
 
 void add_member_problems(const ClusterCondition::Member& node, bool is_silent, Problems& all) {
   constexpr std::uint64_t kLowDiskBytes = 5'000'000'000;
-  if (!node.note.empty()) {
-    Problem& noted =
-        all.emplace_back(problems::kNodeNote, fmt::format("node {} {}", node.id, node.note));
-    noted.is_error =
-        node.status != "online" && node.status != "draining" && node.status != "demoted";
-    noted.nodes = {node.id};
-  }
   if (node.disk_bytes > 0 && node.disk_free_bytes < kLowDiskBytes) {
     all.emplace_back(problems::kLowDisk,
                      fmt::format("the disk of node {} has only {:.1f} GB free", node.id,
@@ -96,29 +109,23 @@ Problem silent_node_problem(NodeId node) {
 
 Problems cluster_problems(const ClusterCondition& cluster, const std::vector<NodeId>& silent) {
   Problems all;
-  std::vector<std::string> notes = cluster.notes;
-  // The notes about a node are also in the node's own note.
-  for (const ClusterCondition::Member& node : cluster.nodes) {
-    const std::string name = fmt::format("node {} ", node.id);
-    std::erase_if(notes, [&](const std::string& note) {
-      return note.starts_with(name) && node.note.contains(note.substr(name.size()));
-    });
-  }
-  if (auto why = take_notes(notes, "the controller did not respond: ");
+  Problems reported = cluster.problems;
+  if (const Problems why = take_problems(reported, {&problems::kNoController});
       !why.empty() || cluster.controller == 0) {
-    if (!silent.empty())
-      why.push_back(fmt::format("These nodes do not respond: {}.", fmt::join(silent, ", ")));
     Problem& lost =
         all.emplace_back(problems::kNoController, "the cluster has no reachable controller");
-    lost.effects = std::move(why);
+    add_effects(lost, why);
+    if (!silent.empty())
+      lost.effects.push_back(
+          fmt::format("These nodes do not respond: {}.", fmt::join(silent, ", ")));
     lost.nodes = silent;
   }
-  add_availability_problems(cluster, notes, all);
+  add_availability_problems(cluster, reported, all);
+  std::ranges::move(reported, std::back_inserter(all));
   for (const ClusterCondition::Member& node : cluster.nodes) {
-    const auto found = cluster.findings.find(node.id);
-    const bool is_sick = found != cluster.findings.end() && found->second.is_sick();
-    if (node.is_alive)
-      add_member_problems(node, !is_sick && std::ranges::count(silent, node.id) > 0, all);
+    if (!node.is_alive) continue;
+    add_member_problems(
+        node, std::ranges::count(silent, node.id) > 0 && !has_sick_verdict(cluster, node.id), all);
   }
   if (cluster.discarded > 0) {
     all.emplace_back(
@@ -126,10 +133,6 @@ Problems cluster_problems(const ClusterCondition& cluster, const std::vector<Nod
         "failovers have discarded up to " + count_text(cluster.discarded, "acknowledged message"));
     all.back().messages = cluster.discarded;
   }
-  // The controller's own problems have the details, for those who may see them.
-  if (std::ranges::count(silent, cluster.controller) == 0) take_notes(notes, kBackupNoteEnd);
-  for (const std::string& note : notes)
-    all.emplace_back(problems::kClusterNote, note).subject = note;
   return all;
 }
 

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "server/core/cluster/findings.h"
 #include "server/core/cluster/problem.h"
 
 namespace andyx::server {
@@ -17,16 +16,15 @@ inline constexpr std::string_view kBackupNoteEnd = " (see andyx-cli backup statu
 struct ClusterCondition {
   struct Member {
     NodeId id = 0;
-    std::string address, status, note;
+    std::string address, status;
     bool is_alive = false;
     std::uint64_t disk_bytes = 0, disk_free_bytes = 0;
   };
 
   NodeId controller = 0;
   std::uint64_t discarded = 0;
-  std::vector<std::string> notes{};
+  Problems problems{};  // see ClusterSummary
   std::vector<Member> nodes{};
-  Findings findings{};  // A controller before 0.7.0 has none.
 };
 
 // `silent` lists the nodes that have not reported their own problems.

@@ -1,5 +1,7 @@
 #include "server/core/cluster/cluster_status.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <map>
 #include <string>
@@ -7,14 +9,13 @@
 
 #include "protocol/base/count_text.h"
 #include "protocol/base/drain_note.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/core/cluster/voters.h"
 #include "server/core/cluster/zones.h"
 #include "server/core/metadata/unready_indexes.h"
 
 namespace andyx::server {
 namespace {
-
-using Notes = std::vector<std::string>;
 
 std::string joined(const std::vector<std::string>& items, std::string_view separator) {
   std::string text;
@@ -37,6 +38,21 @@ std::string nodes_text(const std::vector<NodeId>& nodes, const char* one, const 
 // "1 partition has", "2 partitions have".
 std::string counted(std::size_t count, const std::string& what, const char* one, const char* many) {
   return std::to_string(count) + ' ' + what + (count == 1 ? " " : "s ") + (count == 1 ? one : many);
+}
+
+Problem problem_of_nodes(const ProblemKind& kind, std::vector<NodeId> nodes, std::string subject,
+                         std::string summary) {
+  Problem one(kind, std::move(summary));
+  one.nodes = std::move(nodes);
+  one.subject = std::move(subject);
+  return one;
+}
+
+// Every user may see it, so `note` must name neither topics nor paths.
+Problem public_node_problem(const ProblemKind& kind, NodeId node, std::string_view note) {
+  Problem one = node_problem(kind, node, note);
+  one.tenant.clear();
+  return one;
 }
 
 using NodeTest = bool (*)(const NodeRecord&);
@@ -85,21 +101,24 @@ bool lacks_voters(const Image& image, const ClusterFacts& facts) {
   return !facts.voters.empty() && facts.voters.size() < odd;
 }
 
-void note_voters(const Image& image, const ClusterFacts& facts, Notes& notes) {
+void note_voters(const Image& image, const ClusterFacts& facts, Problems& all) {
   const std::size_t voters = facts.voters.size();
   if (lacks_voters(image, facts)) {
-    notes.push_back("the metadata has only " + count_text(voters, "voter") +
-                    " so far; more nodes become voters when they have caught up");
+    all.emplace_back(problems::kVotersJoining,
+                     "the metadata has only " + count_text(voters, "voter") +
+                         " so far; more nodes become voters when they have caught up");
   } else if (voters == 1 && image.nodes.size() > 1) {
-    notes.push_back(std::to_string(image.nodes.size()) +
-                    " nodes share one metadata voter: metadata changes and failovers stop "
-                    "if it fails");
+    all.emplace_back(problems::kSingleVoter,
+                     std::to_string(image.nodes.size()) +
+                         " nodes share one metadata voter: metadata changes and failovers stop "
+                         "if it fails");
   }
   const std::size_t alive = online_voters(image, facts);
   if (voters > 1 && alive < voters) {
-    notes.push_back(std::to_string(alive) + " of " + std::to_string(voters) +
-                    " metadata voters are online; a majority requires " +
-                    std::to_string(voters / 2 + 1));
+    all.emplace_back(problems::kVotersOffline,
+                     std::to_string(alive) + " of " + std::to_string(voters) +
+                         " metadata voters are online; a majority requires " +
+                         std::to_string(voters / 2 + 1));
   }
 }
 
@@ -137,11 +156,12 @@ bool is_upgrade_held(const Image& image, const ClusterFacts& facts) {
 }
 
 // Reports what ClusterCore waits for before it raises the feature level.
-void note_feature_level(const Image& image, const ClusterFacts& facts, Notes& notes) {
+void note_feature_level(const Image& image, const ClusterFacts& facts, Problems& all) {
   const std::string stays = "the feature level stays at " +
                             std::to_string(std::to_underlying(image.feature_level)) + " until ";
   if (is_upgrade_held(image, facts))
-    notes.push_back("the upgrade is held: " + stays + "you run andyx-cli cluster upgrade finish");
+    all.emplace_back(problems::kUpgradeHeld,
+                     "the upgrade is held: " + stays + "you run andyx-cli cluster upgrade finish");
   if (image.feature_level >= kSupportedFeatureLevel) return;
   std::vector<NodeId> older, offline;
   for (const NodeRecord& node : image.nodes) {
@@ -151,16 +171,20 @@ void note_feature_level(const Image& image, const ClusterFacts& facts, Notes& no
     else if (report != facts.reports.end() && report->second.feature_level <= image.feature_level)
       older.push_back(node.id);
   }
-  if (!older.empty()) notes.push_back(stays + nodes_text(older, "is", "are") + " upgraded");
+  if (!older.empty()) {
+    all.push_back(problem_of_nodes(problems::kUpgradeIncomplete, older, "older",
+                                   stays + nodes_text(older, "is", "are") + " upgraded"));
+  }
   if (!offline.empty()) {
-    notes.push_back(stays + nodes_text(offline, "is", "are") +
-                    " started with the new version, or removed");
+    all.push_back(problem_of_nodes(
+        problems::kUpgradeIncomplete, offline, "offline",
+        stays + nodes_text(offline, "is", "are") + " started with the new version, or removed"));
   }
 }
 
 // Ignores nodes without any listener, because a node announces them only after it has registered.
 // The notes omit the addresses, which other tenants must not see.
-void note_kafka_listeners(const Image& image, Notes& notes) {
+void note_kafka_listeners(const Image& image, Problems& all) {
   using NodesByAddress = std::map<std::pair<std::string_view, std::uint16_t>, std::vector<NodeId>>;
   std::map<std::string, NodesByAddress> listeners;
   std::vector<const NodeRecord*> brokers;
@@ -173,9 +197,10 @@ void note_kafka_listeners(const Image& image, Notes& notes) {
   for (const auto& [name, addresses] : listeners) {
     for (const auto& [address, nodes] : addresses) {
       if (nodes.size() < 2) continue;
-      notes.push_back(nodes_text(nodes, "has", "have") +
-                      " the same address for the Kafka listener " + name +
-                      ", but clients need one for each node: correct --kafka-advertise");
+      all.push_back(problem_of_nodes(
+          problems::kKafkaAddressShared, nodes, fmt::format("{}:{}", name, nodes.front()),
+          nodes_text(nodes, "has", "have") + " the same address for the Kafka listener " + name +
+              ", but clients need one for each node: correct --kafka-advertise"));
     }
     std::vector<NodeId> lacking;
     for (const NodeRecord* node : brokers) {
@@ -183,18 +208,22 @@ void note_kafka_listeners(const Image& image, Notes& notes) {
         lacking.push_back(node->id);
     }
     if (lacking.empty()) continue;
-    notes.push_back(nodes_text(lacking, "lacks", "lack") + " the Kafka listener " + name +
-                    ", whose clients cannot reach all partitions: add it to --kafka-listen");
+    all.push_back(problem_of_nodes(
+        problems::kKafkaListenerMissing, lacking, name,
+        nodes_text(lacking, "lacks", "lack") + " the Kafka listener " + name +
+            ", whose clients cannot reach all partitions: add it to --kafka-listen"));
   }
 }
 
-void note_zones(const ClusterSummary& summary, Notes& notes) {
+void note_zones(const ClusterSummary& summary, Problems& all) {
   if (summary.zone_violations > 0) {
-    notes.push_back(counted(summary.zone_violations, "partition", "has", "have") +
-                    " replicas that are not spread evenly over the zones");
+    all.emplace_back(problems::kReplicaZonesUneven,
+                     counted(summary.zone_violations, "partition", "has", "have") +
+                         " replicas that are not spread evenly over the zones");
   }
   if (summary.voters_violate_zones)
-    notes.emplace_back("the metadata voters are not spread evenly over the zones");
+    all.emplace_back(problems::kVoterZonesUneven,
+                     "the metadata voters are not spread evenly over the zones");
 }
 
 // A replica can move only while its partition has a main. Returns an empty string if all partitions
@@ -234,23 +263,32 @@ std::pair<std::size_t, const Topic*> topics_that_stay(const Image& image, NodeId
   return found;
 }
 
-// How far a node is that drains, to be read behind its name; empty: its copies are moving.
-std::string drain_note(const Image& image, const NodeRecord& node) {
-  if (!node.draining) return {};
-  if (image.loads.of(node.id).copies == 0) return "is drained and can be removed";
-  const std::string why = why_not_emptied(image, node.id);
-  return why.empty() ? why : std::string(kDrainBlockedNote) + why;
+// Adds nothing while the replicas of the draining node are moving.
+void note_drain(const Image& image, NodeId node, Problems& all) {
+  if (image.loads.of(node).copies == 0) {
+    all.push_back(
+        public_node_problem(problems::kNodeDrained, node, "is drained and can be removed"));
+  } else if (const std::string why = why_not_emptied(image, node); !why.empty()) {
+    all.push_back(
+        node_problem(problems::kDrainBlocked, node, std::string(kDrainBlockedNote) + why));
+  }
 }
 
-// Why a node leads nothing any more although it is there; empty: it does.
-std::string why_it_leads_nothing(NodeId node, const ClusterFacts& facts) {
-  if (const auto found = facts.astray.find(node); found != facts.astray.end()) return found->second;
+// Returns why a node leads nothing any more although it is there.
+std::optional<Problem> why_it_leads_nothing(NodeId node, const ClusterFacts& facts) {
+  if (const auto found = facts.astray.find(node); found != facts.astray.end())
+    return public_node_problem(problems::kMetadataDiverged, node, found->second);
   const auto found = facts.reports.find(node);
   if (found == facts.reports.end()) return {};
   const NodeReport& report = found->second;
-  if (!report.metadata_stopped.empty())
-    return "no longer receives metadata updates: " + report.metadata_stopped;
-  if (!report.storage_problem.empty()) return "cannot store messages: " + report.storage_problem;
+  if (!report.metadata_stopped.empty()) {
+    return node_problem(problems::kMetadataStopped, node,
+                        "no longer receives metadata updates: " + report.metadata_stopped);
+  }
+  if (!report.storage_problem.empty()) {
+    return node_problem(problems::kStorageStopped, node,
+                        "cannot store messages: " + report.storage_problem);
+  }
   return {};
 }
 
@@ -265,11 +303,11 @@ bool is_stopping(NodeId node, const ClusterFacts& facts) {
 
 bool is_held(NodeId node, const ClusterFacts& facts) { return facts.hold && node == facts.self; }
 
-std::string hold_note(const Error& hold) {
+Problem hold_problem(NodeId node, const Error& hold) {
   std::string note = "is not ready: " + hold.message;
   if (const std::string_view remedy = hold.remedy(); !remedy.empty())
     note.append(". ").append(remedy);
-  return note;
+  return node_problem(problems::kNodeNotReady, node, note);
 }
 
 // Counts partitions for a note, and names the first one.
@@ -296,7 +334,7 @@ std::vector<PartitionRef> reported_partitions(const Image& image, NodeId node,
   return refs;
 }
 
-void note_key_indexes(const Image& image, NodeId node, const NodeReport& report, Notes& notes) {
+void note_key_indexes(const Image& image, NodeId node, const NodeReport& report, Problems& all) {
   NotedPartitions failing, of_mains, of_followers;
   for (const PartitionRef& ref : reported_partitions(image, node, report.unready_indexes)) {
     if (std::ranges::binary_search(report.failing_indexes, ref.id))
@@ -305,91 +343,137 @@ void note_key_indexes(const Image& image, NodeId node, const NodeReport& report,
       (image.partition(ref).main == node ? of_mains : of_followers).add(image, ref);
   }
   if (failing.count > 0) {
-    notes.push_back("cannot update the key index of " + failing.text() +
-                    ", so compaction is held back and key requests can fail: see its log for the "
-                    "cause, and check its disks");
+    all.push_back(node_problem(
+        problems::kKeyIndexFailing, node,
+        "cannot update the key index of " + failing.text() +
+            ", so compaction is held back and key requests can fail: see its log for the "
+            "cause, and check its disks"));
   }
   if (of_mains.count > 0) {
-    notes.push_back("is building the key index of " + of_mains.text() +
-                    " as the main, so key requests fail: andyx-cli topic describe shows the "
-                    "progress, and transaction list any transaction that holds it back");
+    all.push_back(
+        node_problem(problems::kKeyIndexBuilding, node,
+                     "is building the key index of " + of_mains.text() +
+                         " as the main, so key requests fail: andyx-cli topic describe shows the "
+                         "progress, and transaction list any transaction that holds it back",
+                     "main"));
   }
   if (of_followers.count > 0) {
-    notes.push_back("is building the key index of " + of_followers.text() +
-                    " as a follower: a move of the main to this node waits for it, for up to " +
-                    std::to_string(kAwaitKeyIndexMs / 60'000) + " minutes");
+    all.push_back(node_problem(
+        problems::kKeyIndexBuilding, node,
+        "is building the key index of " + of_followers.text() +
+            " as a follower: a move of the main to this node waits for it, for up to " +
+            std::to_string(kAwaitKeyIndexMs / 60'000) + " minutes",
+        "follower"));
   }
 }
 
 void note_awaited_indexes(const Image& image, NodeId draining, const ClusterFacts& facts,
-                          Notes& notes) {
+                          Problems& all) {
   for (const auto& [node, report] : facts.reports) {
     NotedPartitions awaited;
     for (const PartitionRef& ref : reported_partitions(image, node, report.unready_indexes)) {
       if (node != draining && image.partition(ref).main == draining) awaited.add(image, ref);
     }
     if (awaited.count == 0) continue;
-    notes.push_back("waits up to " + std::to_string(kAwaitKeyIndexMs / 60'000) +
-                    " minutes for the key index of " + awaited.text() + " on node " +
-                    std::to_string(node));
+    all.push_back(node_problem(problems::kDrainWaiting, draining,
+                               "waits up to " + std::to_string(kAwaitKeyIndexMs / 60'000) +
+                                   " minutes for the key index of " + awaited.text() + " on node " +
+                                   std::to_string(node),
+                               std::to_string(node)));
   }
 }
 
-// Returns the notes about one node, each to be read after the node's name.
-Notes notes_of(const Image& image, const NodeRecord& node, const ClusterFacts& facts) {
-  Notes notes;
-  if (std::string drain = drain_note(image, node); !drain.empty())
-    notes.push_back(std::move(drain));
-  if (is_held(node.id, facts)) notes.push_back(hold_note(*facts.hold));
+void note_report(const Image& image, const NodeRecord& node, const NodeReport& report,
+                 const ClusterFacts& facts, Problems& all) {
+  all.insert(all.end(), report.disk_problems.begin(), report.disk_problems.end());
+  note_key_indexes(image, node.id, report, all);
+  if (node.draining) note_awaited_indexes(image, node.id, facts, all);
+  if (!report.damaged.empty()) {
+    all.push_back(public_node_problem(
+        problems::kReplicasDamaged, node.id,
+        std::string(report.disk_problems.empty() ? "has corrupt data in"
+                                                 : "has a disk problem or corrupt data in") +
+            " its replicas of " + count_text(report.damaged.size(), "partition") +
+            ", or cannot open them; its log has the cause and the remedy"));
+  }
+  if (report.expired > 0) {
+    all.push_back(
+        node_problem(problems::kRetentionLoss, node.id,
+                     "deleted " + count_text(report.expired, "unacknowledged message") +
+                         " through retention within the last day: let consumers catch up, or "
+                         "extend retention; andyx-cli subscription describe shows the affected "
+                         "subscriptions, and topic describe NAME.dead shows deleted dead letters"));
+  }
+}
+
+Problems problems_of_node(const Image& image, const NodeRecord& node, const ClusterFacts& facts) {
+  Problems all;
+  const auto add = [&](const ProblemKind& kind, std::string_view note) {
+    all.push_back(public_node_problem(kind, node.id, note));
+  };
+  if (node.draining) note_drain(image, node.id, all);
+  if (is_held(node.id, facts)) all.push_back(hold_problem(node.id, *facts.hold));
   if (node.demoted_by_operator) {
-    notes.push_back(
+    add(problems::kNodeDemoted,
         "was demoted by an operator: to let it lead partitions again, run andyx-cli cluster demote " +
-        std::to_string(node.id) + " --off");
+            std::to_string(node.id) + " --off");
   }
   if (node.left_behind) {
-    notes.emplace_back(
+    add(problems::kNodeLeftBehind,
         "was absent when the cluster moved to new addresses or was forked: start it with a join "
         "list that contains the new addresses, or drain and remove it");
   }
   if (node.replaceable) {
-    notes.emplace_back(
+    add(problems::kReplacementAwaited,
         "is waiting to be replaced, and the loss of its disk has been accepted: start it with an "
         "empty data directory");
   }
   if (!node.alive) {
-    if (facts.astray.contains(node.id)) notes.push_back(facts.astray.at(node.id));
-    return notes;
+    if (facts.astray.contains(node.id)) add(problems::kMetadataDiverged, facts.astray.at(node.id));
+    return all;
   }
-  if (is_stopping(node.id, facts)) notes.emplace_back("is shutting down");
-  if (std::string why = why_it_leads_nothing(node.id, facts); !why.empty())
-    notes.push_back(std::move(why));
-  const auto found = facts.reports.find(node.id);
-  if (found == facts.reports.end()) return notes;
-  const NodeReport& report = found->second;
-  if (!report.disk_note.empty()) notes.push_back(report.disk_note);
-  note_key_indexes(image, node.id, report, notes);
-  if (node.draining) note_awaited_indexes(image, node.id, facts, notes);
-  if (!report.damaged.empty()) {
-    notes.push_back(std::string(report.disk_note.empty()
-                                    ? "has corrupt data in"
-                                    : "has a disk problem or corrupt data in") +
-                    " its replicas of " + count_text(report.damaged.size(), "partition") +
-                    ", or cannot open them; its log has the cause and the remedy");
+  if (is_stopping(node.id, facts)) add(problems::kNodeStopping, "is shutting down");
+  if (auto why = why_it_leads_nothing(node.id, facts)) all.push_back(std::move(*why));
+  if (const auto found = facts.reports.find(node.id); found != facts.reports.end())
+    note_report(image, node, found->second, facts, all);
+  return all;
+}
+
+void note_partitions(const PartitionCounts& counts, Problems& all) {
+  if (counts.without_main > 0) {
+    all.emplace_back(problems::kPartitionsUnavailable,
+                     counted(counts.without_main, "partition", "has", "have") +
+                         " no main and cannot be written or read");
   }
-  if (report.expired > 0) {
-    notes.push_back("deleted " + count_text(report.expired, "unacknowledged message") +
-                    " through retention within the last day: let consumers catch up, or "
-                    "extend retention; andyx-cli subscription describe shows the affected "
-                    "subscriptions, and topic describe NAME.dead shows deleted dead letters");
+  if (counts.below_min_in_sync > 0) {
+    Problem& paused = all.emplace_back(
+        problems::kUnderReplicated,
+        counted(counts.below_min_in_sync, "partition", "has", "have") +
+            " fewer in-sync replicas than min-in-sync: quorum writes and acknowledgements are paused, and a partition whose main has changed cannot be read");
+    paused.is_error = true;
   }
-  return notes;
+  if (counts.under_replicated == 0) return;
+  Problem& behind = all.emplace_back(problems::kUnderReplicated,
+                                     counted(counts.under_replicated, "partition", "has", "have") +
+                                         " fewer in-sync replicas than the replication factor");
+  behind.nodes.assign(counts.lagging_nodes.begin(), counts.lagging_nodes.end());
+  if (!behind.nodes.empty()) {
+    behind.effects = {
+        as_sentence(nodes_text(behind.nodes, "has", "have") + " replicas that are not in sync")};
+  }
+}
+
+// Since 0.7.0, a node raises the losses of retention itself, for each topic.
+bool is_raised_by_its_node(const Problem& one, const ClusterFacts& facts) {
+  return one.code == problems::kRetentionLoss.code &&
+         facts.reports.at(one.nodes.front()).feature_level >= FeatureLevel::kVersion070;
 }
 
 std::string_view cluster_word(const Image& image, const PartitionCounts& counts,
                               const ClusterFacts& facts) {
   bool all_lead = true;
   for (const NodeRecord& node : image.nodes)
-    all_lead = all_lead && !is_away(node) && why_it_leads_nothing(node.id, facts).empty() &&
+    all_lead = all_lead && !is_away(node) && !why_it_leads_nothing(node.id, facts) &&
                !finding_of(node.id, facts).is_sick();
   const auto needs_repair = [](const auto& report) {
     return !report.second.damaged.empty() || !report.second.unready_indexes.empty();
@@ -478,7 +562,11 @@ PartitionCounts count_partitions(const Image& image) {
       if (partition.main == 0) ++counts.without_main;
       if (partition.main != 0 && partition.in_sync.size() < partition.min_in_sync)
         ++counts.below_min_in_sync;
-      if (is_under_replicated(topic, partition, brokers)) ++counts.under_replicated;
+      if (!is_under_replicated(topic, partition, brokers)) continue;
+      ++counts.under_replicated;
+      for (const NodeId node : partition.replicas) {
+        if (!topic.async && !holds(partition.in_sync, node)) counts.lagging_nodes.insert(node);
+      }
     }
   }
   return counts;
@@ -492,50 +580,43 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
   summary.status = cluster_word(image, summary, facts);
   summary.voters_violate_zones = voters_violate_zones(image, facts.voters);
   summary.upgrade_held = is_upgrade_held(image, facts);
-  Notes& notes = summary.notes;
+  Problems& all = summary.problems;
   // A node that waits to join is not among the nodes below.
   if (facts.hold && !image.find_node(facts.self))
-    notes.push_back("node " + std::to_string(facts.self) + ' ' + hold_note(*facts.hold));
+    all.push_back(hold_problem(facts.self, *facts.hold));
   const std::vector<NodeId> unreported = unreported_nodes(image, facts);
   if (facts.silence.empty()) {
-    note_voters(image, facts, notes);
-    if (!unreported.empty())
-      notes.push_back(nodes_text(unreported, "has", "have") +
-                      " not reported to the controller yet");
-    note_feature_level(image, facts, notes);
+    note_voters(image, facts, all);
+    if (!unreported.empty()) {
+      all.push_back(problem_of_nodes(
+          problems::kNodeUnreported, unreported, {},
+          nodes_text(unreported, "has", "have") + " not reported to the controller yet"));
+    }
+    note_feature_level(image, facts, all);
   } else if (!facts.hold) {
-    notes.push_back("the controller did not respond: " + facts.silence +
-                    "; this status is the last one received. " +
-                    advice_without_controller(image, facts));
-    notes.emplace_back(
+    all.emplace_back(problems::kNoController, "the controller did not respond: " + facts.silence +
+                                                  "; this status is the last one received. " +
+                                                  advice_without_controller(image, facts));
+    all.emplace_back(
+        problems::kNoController,
         "until there is a controller, a partition cannot be read if its main is offline, and confirms nothing if an in-sync replica is offline");
   }
-  if (away > 0) notes.push_back(counted(away, "node", "is", "are") + " offline");
+  if (away > 0)
+    all.emplace_back(problems::kNodeOffline, counted(away, "node", "is", "are") + " offline");
   const Problems observed = problems_of(facts.findings);
-  for (const Problem& problem : observed) notes.push_back(problem.summary);
-  if (summary.without_main > 0) {
-    notes.push_back(counted(summary.without_main, "partition", "has", "have") +
-                    " no main and cannot be written or read");
-  }
-  if (counts.below_min_in_sync > 0) {
-    notes.push_back(
-        counted(counts.below_min_in_sync, "partition", "has", "have") +
-        " fewer in-sync replicas than min-in-sync: quorum writes and acknowledgements are paused, and a partition whose main has changed cannot be read");
-  }
-  if (counts.under_replicated > 0) {
-    notes.push_back(counted(counts.under_replicated, "partition", "has", "have") +
-                    " fewer in-sync replicas than the replication factor");
-  }
-  note_zones(summary, notes);
-  note_kafka_listeners(image, notes);
+  all.insert(all.end(), observed.begin(), observed.end());
+  note_partitions(summary, all);
+  note_zones(summary, all);
+  note_kafka_listeners(image, all);
   bool stopping = false;
   for (const NodeRecord& node : image.nodes) {
     stopping = stopping || is_stopping(node.id, facts);
-    for (const std::string& note : notes_of(image, node, facts))
-      notes.push_back("node " + std::to_string(node.id) + ' ' + note);
+    for (Problem& one : problems_of_node(image, node, facts)) all.push_back(std::move(one));
   }
-  notes.insert(notes.end(), facts.backup_notes.begin(), facts.backup_notes.end());
-  summary.note = joined(notes, "; ");
+  for (const Problem& one : all) summary.notes.push_back(one.summary);
+  summary.notes.insert(summary.notes.end(), facts.backup_notes.begin(), facts.backup_notes.end());
+  summary.note = joined(summary.notes, "; ");
+  std::erase_if(all, [&](const Problem& one) { return is_raised_by_its_node(one, facts); });
   summary.healthy = summary.status == "online" && unreported.empty() && observed.empty() &&
                     !stopping && summary.zone_violations == 0 && !summary.voters_violate_zones;
   return summary;
@@ -545,14 +626,13 @@ std::string_view status_word(const NodeRecord& node, const ClusterFacts& facts) 
   if (is_held(node.id, facts)) return "not-ready";
   if (!node.alive) return "offline";
   if (!facts.silence.empty() && node.id != facts.self) return "unknown";
-  if (is_stopping(node.id, facts) || !why_it_leads_nothing(node.id, facts).empty())
-    return "disconnecting";
+  if (is_stopping(node.id, facts) || why_it_leads_nothing(node.id, facts)) return "disconnecting";
   if (node.is_demoted() || finding_of(node.id, facts).is_in_effect) return "demoted";
   return node.draining ? "draining" : "online";
 }
 
 std::string node_note(const Image& image, const NodeRecord& node, const ClusterFacts& facts) {
-  return joined(notes_of(image, node, facts), "; ");
+  return note_of_node(problems_of_node(image, node, facts));
 }
 
 }  // namespace andyx::server

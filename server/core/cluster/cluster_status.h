@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -44,6 +45,7 @@ struct PartitionCounts {
   std::uint64_t discarded = 0;          // acknowledged messages that failovers discarded
   std::uint32_t zone_violations = 0;    // partitions whose replicas could be in more zones
   std::uint32_t below_min_in_sync = 0;  // of those that have a main
+  std::set<NodeId> lagging_nodes{};  // with a replica of an under-replicated partition out of sync
 };
 PartitionCounts count_partitions(const Image& image);
 
@@ -55,8 +57,11 @@ struct ClusterSummary : PartitionCounts {
   // "offline": no controller, so nothing can be decided, or the responding node does not serve
   // clients.
   std::string_view status{};
-  std::vector<std::string> notes{};
-  std::string note{};  // `notes`, separated by "; "
+  // cluster_problems() combines these with their causes. It lacks what the nodes raise themselves,
+  // which are the problems of backups and retention.
+  Problems problems{};
+  std::vector<std::string> notes{};  // the summaries of `problems`, and of those that it lacks
+  std::string note{};                // `notes`, separated by "; "
   bool voters_violate_zones = false;
   // The status is "online", every node has reported and none is stopping, and there are no zone
   // violations. Mixed versions and drains are healthy, because they are part of maintenance.

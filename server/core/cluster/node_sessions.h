@@ -10,6 +10,7 @@
 #include "protocol/base/error.h"
 #include "server/core/cluster/measured_load.h"
 #include "server/core/cluster/observations.h"
+#include "server/core/cluster/problem.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
@@ -34,7 +35,7 @@ struct NodeReport {
   FeatureLevel feature_level = kSupportedFeatureLevel;
   std::string server_version{};  // empty before 0.3.0
   std::uint64_t connection = 0;  // on which the report arrived; set by the receiver
-  std::string disk_note{};
+  Problems disk_problems{};      // results of node_problem()
   std::uint32_t unavailable = 0;
   std::vector<PartitionId> unready_indexes{}, failing_indexes{};
   bool holds_upgrade = false;

@@ -1,5 +1,6 @@
 #include "server/core/cluster/problem.h"
 
+#include <fmt/format.h>
 #include <xxhash.h>
 
 #include <algorithm>
@@ -39,6 +40,31 @@ void alternate_problems(Problems& all, std::string (*group_of)(const Problem&)) 
   for (auto& [rank, one] : ranked) all.push_back(std::move(one));
 }
 
+// Each node counts only its part of a loss through retention, so that loss is accepted by its time.
+bool has_exact_loss(const Problem& one) {
+  return problem_kind(one.code).is_loss && one.code != problems::kRetentionLoss.code;
+}
+
+// Returns the end of the mutes of the problem's id and of its code, or 0 if neither applies.
+TimeUs end_of_mutes(const Problem& one, const Image& image, TimeUs now_us) {
+  TimeUs until_us = 0;
+  for (const ProblemMute& mute : {find_mute(image, one.id()), find_mute(image, one.code)}) {
+    if (mute.until_us > now_us && (mute.covers_errors || !one.is_error) &&
+        (mute.fingerprint == 0 || mute.fingerprint == one.fingerprint()))
+      until_us = std::max(until_us, mute.until_us);
+  }
+  return until_us;
+}
+
+// Returns the problem with the code and the id that it had before 0.7.0.
+Problem as_former_note(const Problem& one, std::string_view code) {
+  Problem note(problem_kind(code), one.summary);
+  note.is_error = one.is_error;
+  note.nodes = one.nodes;
+  if (code == problems::kClusterNote.code) note.subject = one.summary;
+  return note;
+}
+
 }  // namespace
 
 const ProblemKind& problem_kind(std::string_view code) {
@@ -71,11 +97,30 @@ std::string Problem::id() const {
 }
 
 std::uint64_t Problem::fingerprint() const {
-  if (problem_kind(code).is_loss) return messages;
+  if (has_exact_loss(*this)) return messages;
   if (code != problems::kNodeNote.code) return 0;
   std::string words = summary;
   std::erase_if(words, [](char c) { return c >= '0' && c <= '9'; });
   return XXH3_64bits(words.data(), words.size());
+}
+
+Problem node_problem(const ProblemKind& kind, NodeId node, std::string_view note,
+                     std::string_view detail) {
+  Problem one(kind, fmt::format("node {} {}", node, note));
+  one.nodes = {node};
+  one.subject = detail.empty() ? fmt::to_string(node) : fmt::format("{}:{}", node, detail);
+  one.tenant = kOperatorsOnly;
+  return one;
+}
+
+std::string note_of_node(const Problems& all) {
+  std::string note;
+  for (const Problem& one : all) {
+    const std::size_t name_bytes = fmt::formatted_size("node {} ", one.nodes.front());
+    if (!note.empty()) note += "; ";
+    note.append(one.summary, std::min(name_bytes, one.summary.size()));
+  }
+  return note;
 }
 
 std::string as_sentence(std::string text) {
@@ -110,12 +155,12 @@ void merge_problems(Problems& all) {
 void apply_mutes(Problems& all, const Image& image, TimeUs now_us) {
   for (Problem& one : std::exchange(all, {})) {
     const ProblemMute own = find_mute(image, one.id());
-    if (own.accepted_messages != 0 && own.accepted_messages == one.messages) continue;
-    one.muted_until_us = 0;
-    for (const ProblemMute& mute : {own, find_mute(image, one.code)}) {
-      if (mute.until_us > now_us && (mute.covers_errors || !one.is_error) &&
-          (mute.fingerprint == 0 || mute.fingerprint == one.fingerprint()))
-        one.muted_until_us = std::max(one.muted_until_us, mute.until_us);
+    if (has_exact_loss(one) && own.accepted_messages != 0 && own.accepted_messages == one.messages)
+      continue;
+    one.muted_until_us = end_of_mutes(one, image, now_us);
+    if (const std::string_view former = problem_kind(one.code).former_code; !former.empty()) {
+      one.muted_until_us =
+          std::max(one.muted_until_us, end_of_mutes(as_former_note(one, former), image, now_us));
     }
     all.push_back(std::move(one));
   }

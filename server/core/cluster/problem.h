@@ -27,6 +27,7 @@ struct ProblemKind {
   bool is_loss = false;   // It remains until an operator accepts it.
   bool is_logged = true;  // False if it is routine, or if the node logs its cause in another way.
   WorkLimits limits{};    // only for stalled work
+  std::string_view former_code{};  // of earlier versions, whose mutes still apply
 };
 // Returns a default for a code of a later version.
 const ProblemKind& problem_kind(std::string_view code);
@@ -60,6 +61,13 @@ struct Problem {
   std::uint64_t fingerprint() const;
 };
 using Problems = std::vector<Problem>;
+
+// Returns a problem for operators whose summary is "node N `note`". `detail` distinguishes the
+// problems of one kind on the same node.
+Problem node_problem(const ProblemKind& kind, NodeId node, std::string_view note,
+                     std::string_view detail = {});
+// Joins the summaries of results of node_problem(), to be read after the name of their node.
+std::string note_of_node(const Problems& all);
 
 // Capitalizes the text, and ends it with a period.
 std::string as_sentence(std::string text);

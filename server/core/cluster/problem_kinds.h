@@ -81,16 +81,211 @@ inline constexpr ProblemKind kUnderReplicated{
 inline constexpr ProblemKind kNodeNote{
     .code = "node_note",
     .meaning =
-        "A node has a note in the cluster status, for example about a full or failed disk, corrupt data, a key index or a drain. It is an error if the node cannot lead partitions.",
+        "A node or a controller before 0.7.0 reports a note about a node, for example about a full or failed disk. It is an error if the node cannot lead partitions. A mute of this code also covers the codes that have replaced it.",
     .remedy = "Follow the advice in the summary. The log of the node has more details.",
     .origin = ProblemOrigin::kCluster,
     .is_logged = false};
 inline constexpr ProblemKind kClusterNote{
     .code = "cluster_note",
     .meaning =
-        "The cluster status has another note, for example about voters, zones or an unfinished upgrade.",
+        "A controller before 0.7.0 reports another note, for example about voters, zones or an unfinished upgrade. A mute of this code also covers the codes that have replaced it.",
     .remedy = "Run andyx-cli cluster status, which shows the role, zone and version of each node.",
     .origin = ProblemOrigin::kCluster};
+
+// Completes a kind that was reported as node_note before 0.7.0. The node logs the cause.
+constexpr ProblemKind of_node(ProblemKind kind) {
+  kind.origin = ProblemOrigin::kCluster;
+  kind.is_logged = false;
+  kind.former_code = kNodeNote.code;
+  return kind;
+}
+// Completes a kind that was reported as cluster_note before 0.7.0.
+constexpr ProblemKind of_cluster(ProblemKind kind) {
+  kind.origin = ProblemOrigin::kCluster;
+  kind.former_code = kClusterNote.code;
+  return kind;
+}
+
+inline constexpr ProblemKind kNodeNotReady = of_node(
+    {.code = "node_not_ready",
+     .meaning = "A node is running, but does not serve clients.",
+     .remedy = "Remove the cause that the summary names. The log of the node has more details.",
+     .is_error = true});
+inline constexpr ProblemKind kNodeStopping = of_node(
+    {.code = "node_stopping",
+     .meaning =
+         "A node is shutting down, or has suspended its service, so its mains (leaders) move away.",
+     .remedy = "If the stop is planned, start the node again afterwards. Otherwise, read its log.",
+     .is_error = true});
+inline constexpr ProblemKind kNodeDemoted = of_node(
+    {.code = "node_demoted",
+     .meaning = "An operator has demoted a node.",
+     .remedy =
+         "When the node can lead partitions again, run andyx-cli cluster demote NODE --off."});
+inline constexpr ProblemKind kNodeDrained = of_node(
+    {.code = "node_drained",
+     .meaning = "A draining node holds no more replicas.",
+     .remedy =
+         "Run andyx-cli cluster remove NODE, or keep the node with andyx-cli cluster drain NODE --off."});
+inline constexpr ProblemKind kDrainBlocked = of_node(
+    {.code = "drain_blocked",
+     .meaning = "The replicas of a draining node cannot move to other nodes.",
+     .remedy =
+         "Remove the obstacle that the summary names, or cancel the drain with andyx-cli cluster drain NODE --off."});
+inline constexpr ProblemKind kDrainWaiting = of_node(
+    {.code = "drain_waiting",
+     .meaning =
+         "A draining node keeps its mains (leaders) until another node has built their key indexes.",
+     .remedy = "Wait for the indexes. andyx-cli topic describe shows their progress."});
+inline constexpr ProblemKind kNodeLeftBehind = of_node(
+    {.code = "node_left_behind",
+     .meaning = "A node was absent when the cluster moved to new addresses or was forked.",
+     .remedy =
+         "Start the node with a join list that contains the new addresses, or drain and remove it."});
+inline constexpr ProblemKind kReplacementAwaited = of_node(
+    {.code = "replacement_awaited",
+     .meaning =
+         "The loss of a node's disk has been accepted, but the node has not been replaced yet.",
+     .remedy = "Start the node with an empty data directory."});
+inline constexpr ProblemKind kMetadataDiverged = of_node(
+    {.code = "metadata_diverged",
+     .meaning = "The metadata of a node differs from that of the controller.",
+     .remedy =
+         "Read the logs of the node and the controller, and check that both run the same version.",
+     .is_error = true});
+inline constexpr ProblemKind kMetadataStopped =
+    of_node({.code = "metadata_stopped",
+             .meaning = "A node no longer receives metadata updates, so it leads no partitions.",
+             .remedy = "Remove the cause that the summary names, and restart the node.",
+             .is_error = true});
+inline constexpr ProblemKind kStorageStopped = of_node(
+    {.code = "storage_stopped",
+     .meaning =
+         "The data directory of a node is full, has failed or does not complete writes, so the node stores no messages.",
+     .remedy =
+         "If the disk is full, free some space. Otherwise, check the disk (dmesg, smartctl), and replace it if it is faulty.",
+     .is_error = true});
+inline constexpr ProblemKind kDiskFailed = of_node(
+    {.code = "disk_failed",
+     .meaning = "An additional disk of a node is offline.",
+     .remedy =
+         "Repair or replace the disk, and run andyx-cli cluster disk add. If it is permanently lost, run andyx-cli cluster disk give-up."});
+inline constexpr ProblemKind kDiskFull = of_node(
+    {.code = "disk_full",
+     .meaning = "An additional disk of a node is full.",
+     .remedy =
+         "Delete unused topics or subscriptions, shorten the retention, or enlarge the disk."});
+inline constexpr ProblemKind kDiskSlow = of_node(
+    {.code = "disk_slow",
+     .meaning =
+         "An additional disk of a node has not completed a read or a write for several seconds.",
+     .remedy = "Check the disk (dmesg, smartctl) and the other processes that use it."});
+inline constexpr ProblemKind kDiskCorrupt = of_node(
+    {.code = "disk_corrupt",
+     .meaning = "An additional disk of a node has corrupt messages.",
+     .remedy = "Start the nodes that hold the other replicas, and check the disk (smartctl)."});
+inline constexpr ProblemKind kDiskDraining = of_node(
+    {.code = "disk_draining",
+     .meaning = "A draining disk still has replicas or logs.",
+     .remedy =
+         "Wait for the replicas to move. If they do not, check the free space of the node's other disks."});
+inline constexpr ProblemKind kDiskDrained =
+    of_node({.code = "disk_drained",
+             .meaning = "A draining disk holds no more replicas.",
+             .remedy = "Remove the disk from --disks and --drain-disks, and restart the node."});
+inline constexpr ProblemKind kReplicasOffline = of_node(
+    {.code = "replicas_offline",
+     .meaning =
+         "A node cannot serve partitions that it should lead, because they are on an offline disk.",
+     .remedy = "Follow the remedy of the problem disk_failed."});
+inline constexpr ProblemKind kReplicasDamaged = of_node(
+    {.code = "replicas_damaged",
+     .meaning = "Replicas of a node have corrupt data, or cannot be opened.",
+     .remedy =
+         "Read the log of the node, which has the cause and the remedy, and check its disks."});
+inline constexpr ProblemKind kSortingBehind = of_node(
+    {.code = "sorting_behind",
+     .meaning = "Batches on a disk remain unsorted, so they are slower to replay.",
+     .remedy =
+         "Free some space on the disk, let the producers send larger batches, or add a disk. The summary names the cause."});
+inline constexpr ProblemKind kLogsKept = of_node(
+    {.code = "logs_kept",
+     .meaning = "A node keeps logs that the restored metadata does not assign to it.",
+     .remedy =
+         "Decide whether you need their messages. The summary names the logs and what you can do with them."});
+inline constexpr ProblemKind kMetadataKept = of_node(
+    {.code = "metadata_kept",
+     .meaning = "A node keeps the metadata from before a recovery.",
+     .remedy = "When the recovered cluster works, delete the directories that the summary names."});
+inline constexpr ProblemKind kCopiesKept = of_node(
+    {.code = "copies_kept",
+     .meaning =
+         "A disk keeps an earlier copy of a partition, so no replica of that partition can move there.",
+     .remedy = "Run andyx-cli cluster disk return-to-copy or delete-copy."});
+inline constexpr ProblemKind kKeyIndexBuilding = of_node(
+    {.code = "key_index_building",
+     .meaning =
+         "A node is building key indexes. On a main (leader), key requests fail until it has finished.",
+     .remedy = "Wait for the indexes. andyx-cli topic describe shows their progress."});
+inline constexpr ProblemKind kKeyIndexFailing =
+    of_node({.code = "key_index_failing",
+             .meaning = "A node reports to the controller that it cannot update key indexes.",
+             .remedy = "Read the log of the node for the cause, and check its disks."});
+inline constexpr ProblemKind kSingleVoter = of_cluster(
+    {.code = "single_voter",
+     .meaning =
+         "Several nodes share one metadata voter, so metadata changes and failovers stop if it fails.",
+     .remedy = "Run at least three nodes with the metadata role."});
+inline constexpr ProblemKind kVotersJoining = of_cluster(
+    {.code = "voters_joining",
+     .meaning = "Nodes have yet to become metadata voters.",
+     .remedy =
+         "Wait for them to catch up. If this persists, check that the nodes can reach each other's Raft ports."});
+inline constexpr ProblemKind kVotersOffline = of_cluster(
+    {.code = "voters_offline",
+     .meaning = "Metadata voters are not connected although no node is known to be at fault.",
+     .remedy = "Check that the voters are running, and can reach each other's Raft ports."});
+inline constexpr ProblemKind kNodeUnreported = of_cluster(
+    {.code = "node_unreported",
+     .meaning = "A node counts as online, but has not reported to the controller yet.",
+     .remedy = "Try again shortly. If this persists, check the node's log and its network."});
+inline constexpr ProblemKind kUpgradeHeld = of_cluster(
+    {.code = "upgrade_held",
+     .meaning = "The feature level does not rise, because a node runs with --hold-upgrade.",
+     .remedy = "When you no longer need to roll back, run andyx-cli cluster upgrade finish."});
+inline constexpr ProblemKind kUpgradeIncomplete = of_cluster(
+    {.code = "upgrade_incomplete",
+     .meaning =
+         "The feature level does not rise, because nodes run an older version or are offline.",
+     .remedy = "Start every node with the new version, or remove it."});
+inline constexpr ProblemKind kKafkaAddressShared =
+    of_cluster({.code = "kafka_address_shared",
+                .meaning = "Several nodes advertise the same address for a Kafka listener.",
+                .remedy = "Give each node its own address in --kafka-advertise."});
+inline constexpr ProblemKind kKafkaListenerMissing = of_cluster(
+    {.code = "kafka_listener_missing",
+     .meaning =
+         "Some nodes lack a Kafka listener that others have, so its clients cannot reach all partitions.",
+     .remedy = "Add the listener to --kafka-listen on those nodes."});
+inline constexpr ProblemKind kReplicaZonesUneven = of_cluster(
+    {.code = "replica_zones_uneven",
+     .meaning = "The replicas of partitions are not spread evenly over the zones.",
+     .remedy =
+         "Start the nodes that are offline, and resume balancing if it is paused. The replicas then move automatically."});
+inline constexpr ProblemKind kVoterZonesUneven = of_cluster(
+    {.code = "voter_zones_uneven",
+     .meaning = "The metadata voters are not spread evenly over the zones.",
+     .remedy =
+         "Run a node with the metadata role in each zone. The voters then change automatically."});
+inline constexpr ProblemKind kRetentionLoss{
+    .code = "retention_loss",
+    .meaning =
+        "Retention has deleted messages of a topic before they were acknowledged. The problem ends a day after the last deletion. If you accept it, it returns with the next one.",
+    .remedy =
+        "Let the consumers catch up, or extend the retention. andyx-cli subscription describe shows the affected subscriptions, and topic describe shows deleted dead letters.",
+    .is_loss = true,
+    .is_logged = false,
+    .former_code = kNodeNote.code};
 inline constexpr ProblemKind kLowDisk{
     .code = "low_disk",
     .meaning = "A node has less than 5 GB of free space.",
@@ -112,7 +307,8 @@ inline constexpr ProblemKind kNodeSilent{
 inline constexpr ProblemKind kGroupsMissing{
     .code = "groups_missing",
     .meaning = "Coordinators of Kafka groups are unavailable.",
-    .remedy = "Start the nodes that are offline.",
+    .remedy =
+        "Fix any problem of nodes or partitions that is also listed. Otherwise, the coordinators are loading their groups or are overloaded, so try again shortly.",
     .origin = ProblemOrigin::kSurvey};
 inline constexpr ProblemKind kNoConsumer{
     .code = "no_consumer",
@@ -285,6 +481,27 @@ inline constexpr ProblemKind kPartitionerMismatch{
     .code = "partitioner_mismatch",
     .meaning = "Producers of a compacted topic use another partitioner than its setting.",
     .remedy = "Change the setting partitioner, or configure those producers to match it."};
+inline constexpr ProblemKind kMessageIdsForgotten{
+    .code = "message_ids_forgotten",
+    .meaning =
+        "A node lacks the memory for all message ids in a topic's deduplication window, so a repeated message can be stored twice.",
+    .remedy = "Raise memory-limit, or shorten the topic's dedup-window-ms."};
+inline constexpr ProblemKind kInvalidMessageTime{
+    .code = "invalid_message_time",
+    .meaning =
+        "The header andyx-expires or andyx-deliver-at of a message is malformed or implausible, so the message expires or is delivered at the wrong time.",
+    .remedy =
+        "Correct the producer. Both headers take a time in milliseconds since 1970, written in decimal digits."};
+inline constexpr ProblemKind kAuthenticationBypassed{
+    .code = "authentication_bypassed",
+    .meaning =
+        "A node requires credentials from some clients, but other hosts can reach it without any.",
+    .remedy = "Set require-auth and cluster-secret-file on every node."};
+inline constexpr ProblemKind kKafkaPortTaken{
+    .code = "kafka_port_taken",
+    .meaning = "A node does not accept Kafka clients, because its default port was in use.",
+    .remedy =
+        "Stop the other program and restart the node, or choose another address with kafka-listen."};
 inline constexpr ProblemKind kMirrorGap{
     .code = "mirror_gap",
     .meaning =
@@ -346,6 +563,42 @@ inline constexpr std::array kAll{&kNoController,
                                  &kUnderReplicated,
                                  &kNodeNote,
                                  &kClusterNote,
+                                 &kNodeNotReady,
+                                 &kNodeStopping,
+                                 &kNodeDemoted,
+                                 &kNodeDrained,
+                                 &kDrainBlocked,
+                                 &kDrainWaiting,
+                                 &kNodeLeftBehind,
+                                 &kReplacementAwaited,
+                                 &kMetadataDiverged,
+                                 &kMetadataStopped,
+                                 &kStorageStopped,
+                                 &kDiskFailed,
+                                 &kDiskFull,
+                                 &kDiskSlow,
+                                 &kDiskCorrupt,
+                                 &kDiskDraining,
+                                 &kDiskDrained,
+                                 &kReplicasOffline,
+                                 &kReplicasDamaged,
+                                 &kSortingBehind,
+                                 &kLogsKept,
+                                 &kMetadataKept,
+                                 &kCopiesKept,
+                                 &kKeyIndexBuilding,
+                                 &kKeyIndexFailing,
+                                 &kSingleVoter,
+                                 &kVotersJoining,
+                                 &kVotersOffline,
+                                 &kNodeUnreported,
+                                 &kUpgradeHeld,
+                                 &kUpgradeIncomplete,
+                                 &kKafkaAddressShared,
+                                 &kKafkaListenerMissing,
+                                 &kReplicaZonesUneven,
+                                 &kVoterZonesUneven,
+                                 &kRetentionLoss,
                                  &kLowDisk,
                                  &kMessagesDiscarded,
                                  &kNodeSilent,
@@ -378,6 +631,10 @@ inline constexpr std::array kAll{&kNoController,
                                  &kLimitNearlyReached,
                                  &kIgnoredConfiguration,
                                  &kPartitionerMismatch,
+                                 &kMessageIdsForgotten,
+                                 &kInvalidMessageTime,
+                                 &kAuthenticationBypassed,
+                                 &kKafkaPortTaken,
                                  &kMirrorGap,
                                  &kMirrorStopped,
                                  &kMirrorStalled,

@@ -146,6 +146,10 @@ constexpr SettingKey kKeys[] = {
      .kafka = {.name = "local.retention.bytes", .broker_name = "log.local.retention.bytes",
                .default_value = "-2", .default_removes = true,
                .help = "How many bytes of a tiered partition stay on the disks.", .remark = ", which -2 removes"}},
+    {.key = "tolerated-lag-ms", .type = kNumber, .least = 1'000, .most = 366 * 86'400'000ULL, .default_value = "60000",
+     .needs = kVersion070,
+     .help = "How long a message may wait for a subscription or a Kafka group before the lag is a problem. "
+             "Raise it for a topic whose consumers run only from time to time."},
     {.key = setting::kEncryption, .original = "IsEncryptionEnabled", .choices = kSwitch, .default_value = "false",
      .settable = kTenant,
      .store = [](To to, Value value) { to.encryption = is_on(value.text); },

@@ -2,8 +2,7 @@
 // instead of stored twice. Ids are known by their hash (record batch: message_id_hash).
 //
 // Pure: no IO, no clock. One thread (the partition's loop). Rebuilt from storage at start; bounded
-// by the window, judged by append time, and by limits::kMaxDedupIdsPerPartition: the oldest go
-// first.
+// by the window, judged by append time, and by its owner, who calls shrink() (see DedupMemory).
 #pragma once
 
 #include <cstdint>
@@ -43,6 +42,13 @@ class DedupWindow {
   // The log was cut: messages from `from` on never happened.
   void rollback(Offset from);
 
+  struct Forgotten {
+    std::uint64_t count = 0;
+    std::uint64_t youngest_age_ms = 0;
+  };
+  // Forgets the oldest ids beyond `max_ids`. Returns those that were still within the window.
+  Forgotten shrink(std::size_t max_ids, TimeUs now_us);
+
   std::size_t size() const { return entries_.size(); }
 
   struct Entry {
@@ -53,11 +59,16 @@ class DedupWindow {
   const std::deque<Entry>& entries() const { return entries_; }
 
  private:
+  using Offsets = std::unordered_map<std::uint64_t, Offset>;
+
+  Offsets& table_of(std::uint64_t id);
   void forget(const Entry& entry);
 
   std::uint32_t window_ms_ = 0;
-  std::deque<Entry> entries_;                          // in log order
-  std::unordered_map<std::uint64_t, Offset> offsets_;  // of entries_, by id
+  std::deque<Entry> entries_;  // in log order
+  // The offsets of `entries_` by id. Growing a single table with millions of ids would stall the
+  // loop. It is empty until the first id.
+  std::vector<Offsets> tables_;
   FutureTimes future_times_;
 };
 

@@ -2,6 +2,7 @@ partition_core_sources = files(
   'aborted_transactions.cc',
   'due_row.cc',
   'due_summary.cc',
+  'dedup_memory.cc',
   'dedup_window.cc',
   'lost_messages.cc',
   'participant.cc',

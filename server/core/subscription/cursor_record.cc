@@ -205,7 +205,8 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
                                                DueKey due_removed, Offset covered,
                                                ExpiredDeadLetters expired,
                                                RecordedLogStart log_start, const MirrorNote& note,
-                                               const std::optional<SkippedOffsets>& skipped) {
+                                               const std::optional<SkippedOffsets>& skipped,
+                                               RetentionLoss loss) {
   std::size_t bytes = kChangeOverheadBytes;
   for (const CursorChange& change : changes) bytes += change_bytes(change);
   flatbuffers::FlatBufferBuilder builder(bytes);
@@ -252,7 +253,8 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
   builder.Finish(wire::CreateCursorRecord(
       builder, kVersion, covered, builder.CreateVector(tables),
       due_removed == DueKey{} ? nullptr : &removed, expired.count, expired.end, log_start.offset,
-      log_start.epoch, note.version, note_bytes, log_start.keys_start, skipped_ranges));
+      log_start.epoch, note.version, note_bytes, log_start.keys_start, skipped_ranges,
+      loss.messages, loss.last_us));
   return {builder.GetBufferPointer(), builder.GetBufferPointer() + builder.GetSize()};
 }
 
@@ -271,6 +273,7 @@ Result<CursorRecord> decode_cursor_record(ByteSpan bytes) {
   decoded.expired_dead_letters = {record->expired_dead_letters(),
                                   record->expired_dead_letters_end()};
   decoded.log_start = {record->log_start_epoch(), record->log_start(), record->keys_start()};
+  decoded.retention_loss = {record->retention_loss_us(), record->retention_loss()};
   decoded.note = {record->note_version(), flatbuffers::GetString(record->note())};
   if (record->skipped_offsets() != nullptr) {
     std::vector<OffsetRange> ranges;

@@ -14,6 +14,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
 #include "server/core/base/due_key.h"
+#include "server/core/base/retention_loss.h"
 #include "server/core/partition/skipped_offsets.h"
 #include "server/core/subscription/cancelled_set.h"
 #include "server/core/subscription/offset_set.h"
@@ -121,12 +122,10 @@ struct MirrorNote {
 // `due_removed`:
 // rows of the due index up to there are needed by nobody any more, where this and all earlier
 // records are durable. `covered`: of the last record of a snapshot, where that begins.
-std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> changes,
-                                               DueKey due_removed = {}, Offset covered = 0,
-                                               ExpiredDeadLetters expired = {},
-                                               RecordedLogStart log_start = {},
-                                               const MirrorNote& note = {},
-                                               const std::optional<SkippedOffsets>& skipped = {});
+std::vector<std::uint8_t> encode_cursor_record(
+    std::span<const CursorChange> changes, DueKey due_removed = {}, Offset covered = 0,
+    ExpiredDeadLetters expired = {}, RecordedLogStart log_start = {}, const MirrorNote& note = {},
+    const std::optional<SkippedOffsets>& skipped = {}, RetentionLoss loss = {});
 std::size_t change_bytes(const CursorChange& change);  // upper bound of its share of a record
 
 struct CursorRecord {
@@ -137,6 +136,7 @@ struct CursorRecord {
   RecordedLogStart log_start{};
   MirrorNote note{};
   std::optional<SkippedOffsets> skipped{};
+  RetentionLoss retention_loss{};
 };
 Result<CursorRecord> decode_cursor_record(ByteSpan bytes);  // kCorrupt
 

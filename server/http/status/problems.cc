@@ -28,8 +28,10 @@ void change_mute(AdminCall& call) {
     return call.respond(problem({ErrorCode::kBadArgument,
                                  "body field 'duration_ms' is required, unless 'accept' is true"}));
   call.settings = request.audited();
+  call.path = MuteRequest::tenant_of(request.problem);
   call.run(mute_problem, then_continue([](AdminCall& same) {
              same.settings.clear();
+             same.path.clear();
              show_problems(same);
            }),
            request);

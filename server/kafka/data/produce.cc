@@ -13,6 +13,7 @@
 #include "server/base/log.h"
 #include "server/broker/calls/transaction_calls.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/broker/loop/invalid_times.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/core/batch/kafka_batch.h"
 #include "server/kafka/data/current_leader.h"
@@ -394,6 +395,8 @@ void ProduceCall::submit(const RequestedTopic& topic, std::size_t topic_hash,
     return reject_batch(result, {fault_code(invalid.fault), std::move(invalid.message)});
   }
   count_ignored_delays(loop_, *topic.topic(), *wrapped);
+  if (wrapped->invalid_times.count > 0)
+    report_invalid_times(loop_, topic.topic()->id, wrapped->invalid_times);
   Verified verified{.admitted = std::move(*admitted),
                     .request = {.partition = static_cast<std::uint32_t>(produced.index),
                                 .acks = acks_,

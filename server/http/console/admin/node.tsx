@@ -67,8 +67,7 @@ function Disks({ node: { node_id: id, note }, disks }: { node: ClusterNode; disk
       <Table columns={kColumns} rows={disks} rowKey={(disk) => disk.directory} />
       <p className="about">
         Disks on the same file system each show their share of its free space. To add a disk, run{" "}
-        <code>andyx-cli cluster disk add {id} DIRECTORY</code>, and add it to the node&apos;s option{" "}
-        <code>--disks</code>.
+        <code>andyx-cli cluster disk add {id} DIRECTORY</code>.
       </p>
     </>
   );

@@ -34,6 +34,8 @@ constexpr std::string_view kIrrelevant[] = {
     "quota-bytes-in", "quota-bytes-out", "quota-requests", "quota-connections",
     // It only postpones deletions.
     "retention-start",
+    // It only postpones problems.
+    "tolerated-lag-ms",
     // They change which faults may lose messages. Other workloads and drills check that.
     "min-acks", "min-in-sync", "unclean-election"};
 

@@ -1,0 +1,64 @@
+#include "server/base/expired_messages.h"
+
+#include <fmt/format.h>
+
+#include "protocol/base/count_text.h"
+#include "protocol/net/loop.h"
+#include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/image.h"
+#include "server/core/metadata/problem_mutes.h"
+
+namespace andyx::server {
+namespace {
+
+bool is_loss_accepted(const Image& image, const Topic& topic, const RetentionLoss& loss) {
+  Problem subject(problems::kRetentionLoss, {});
+  subject.set_topic(topic);
+  const ProblemMute mute = find_mute(image, subject.id());
+  return mute.accepted_messages != 0 && std::cmp_less_equal(loss.last_us, mute.fingerprint);
+}
+
+}  // namespace
+
+void ExpiredMessages::set(TopicId topic, std::uint32_t partition, RetentionLoss loss) {
+  const std::scoped_lock lock(mutex_);
+  losses_[{topic, partition}] = loss;
+}
+
+Problems ExpiredMessages::list(const Image& image, NodeId self) {
+  const std::scoped_lock lock(mutex_);
+  const TimeUs now_us = net::wall_time_us();
+  std::erase_if(losses_, [&](const auto& each) {
+    return !each.second.is_recent(now_us) || !image.find_topic(each.first.first);
+  });
+  std::map<TopicId, Problem> by_topic;
+  for (const auto& [key, loss] : losses_) {
+    const auto& [id, index] = key;
+    const auto topic = image.find_topic(id);
+    if (index >= topic->partitions().size() || topic->partitions()[index].main != self ||
+        is_loss_accepted(image, *topic, loss))
+      continue;
+    const auto [found, is_new] = by_topic.try_emplace(id, problems::kRetentionLoss, "");
+    if (is_new) found->second.set_topic(*topic);
+    found->second.messages += loss.messages;
+    found->second.partitions.push_back(index);
+  }
+  Problems all;
+  listed_messages_ = 0;
+  for (auto& [id, found] : by_topic) {
+    listed_messages_ += found.messages;
+    found.summary = fmt::format("retention has recently deleted {} of topic {} on node {}",
+                                count_text(found.messages, "unacknowledged message"),
+                                short_topic_name(found.topic), self);
+    found.nodes = {self};
+    all.push_back(std::move(found));
+  }
+  return all;
+}
+
+std::uint64_t ExpiredMessages::of_last_day() const {
+  const std::scoped_lock lock(mutex_);
+  return listed_messages_;
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,78 @@
+"""The lag of a consumer is a problem only if the consumer is in trouble."""
+
+from pathlib import Path
+
+import pytest
+from confluent_kafka import TopicPartition
+
+from group_lag_test import commit
+from support.aging import DAY_S, HOUR_S, Clock, metrics
+from support.nodes import Node
+from support.problems import PROBLEMS, await_cleared, await_problem
+from support.servers import Servers
+from support.waiting import wait_for
+
+
+@pytest.fixture
+def clocked(servers: Servers, tmp_path: Path) -> tuple[Node, Clock]:
+    node = servers.new_node("--history-interval-ms", "200")
+    clock = Clock(tmp_path / "clock", node)
+    node.start()
+    return node, clock
+
+
+def listed_subscriptions(node: Node) -> dict[str, str]:
+    return {one["subscription"]: one["code"] for one in node.http("GET", PROBLEMS)["problems"] if one.get("subscription")}
+
+
+def test_a_group_is_judged_by_whether_its_commits_advance_each_partition(clocked: tuple[Node, Clock]) -> None:
+    node, clock = clocked
+    node.cli("topic", "create", "t", "--partitions", "2")
+    for partition in "0", "1":
+        node.cli("produce", "t", "--partition", partition, stdin="message\n" * 4)
+
+    def commit_offsets(group: str, *offsets: int) -> None:
+        commit(node.kafka, group, *(TopicPartition("t", index, offset) for index, offset in enumerate(offsets)))
+        lag = [8 - sum(offsets)]
+        wait_for(lambda: metrics(node, "andyx_subscription_lag_messages", f'"kafka:{group}"') == lag, "the commit")
+
+    for group in "stuck", "replaying", "rare":
+        commit_offsets(group, 1, 1)
+    clock.set_ahead(180)
+    assert listed_subscriptions(node) == {}
+    commit_offsets("replaying", 2, 2)
+    commit_offsets("stuck", 1, 4)
+    assert await_problem(node, "falling_behind", subscription="kafka:stuck")["partitions"] == [0]
+    assert listed_subscriptions(node) == {"kafka:stuck": "falling_behind"}
+    commit_offsets("stuck", 4, 4)
+    await_cleared(node, "falling_behind")
+
+    clock.set_ahead(960)
+    assert listed_subscriptions(node) == {"kafka:rare": "no_consumer"}
+
+
+def test_a_tolerated_or_muted_lag_raises_no_alert(clocked: tuple[Node, Clock]) -> None:
+    node, clock = clocked
+    node.cli("produce", "t", "first", "second")
+    node.cli("subscription", "create", "t", "nightly", "--from", "earliest")
+    commit(node.kafka, "g", TopicPartition("t", 0, 1))
+
+    def await_tolerated(subscription: int, group: int) -> None:
+        def read() -> list[list[float]]:
+            return [metrics(node, "andyx_subscription_lag_tolerated", name) for name in ('"nightly"', '"kafka:g"')]
+
+        wait_for(lambda: read() == [[subscription], [group]], "the gauge")
+
+    node.cli("tenant", "settings", "default", "--set", "tolerated-lag-ms=26h")
+    clock.set_ahead(DAY_S)
+    await_tolerated(1, 1)
+    assert listed_subscriptions(node) == {}
+
+    clock.set_ahead(DAY_S + 3 * HOUR_S)
+    await_tolerated(0, 0)
+    assert listed_subscriptions(node) == {"nightly": "no_consumer", "kafka:g": "no_consumer"}
+    node.cli("problems", "mute", "falling_behind", "--for", "1h")
+    node.cli("problems", "mute", await_problem(node, "no_consumer", subscription="nightly")["id"], "--for", "1h")
+    await_tolerated(1, 0)
+    node.cli("problems", "mute", "no_consumer", "--for", "1h")
+    await_tolerated(1, 1)
