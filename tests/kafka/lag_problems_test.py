@@ -1,16 +1,19 @@
 """The lag of a consumer is a problem only if the consumer is in trouble."""
 
+import itertools
 from pathlib import Path
 
 import pytest
 from confluent_kafka import TopicPartition
+from kafka.protocol.admin import DescribeProducersRequest
 
 from group_lag_test import commit
 from support.aging import DAY_S, HOUR_S, Clock, metrics
 from support.nodes import Node
 from support.problems import PROBLEMS, await_cleared, await_problem
 from support.servers import Servers
-from support.waiting import wait_for
+from support.waiting import PATIENCE_S, wait_for
+from transactions_test import transactional, write
 
 
 @pytest.fixture
@@ -53,7 +56,7 @@ def test_a_group_is_judged_by_whether_its_commits_advance_each_partition(clocked
 
 def test_a_tolerated_or_muted_lag_raises_no_alert(clocked: tuple[Node, Clock]) -> None:
     node, clock = clocked
-    node.cli("produce", "t", "first", "second")
+    node.cli("produce", "t", stdin="first\nsecond\n")
     node.cli("subscription", "create", "t", "nightly", "--from", "earliest")
     commit(node.kafka, "g", TopicPartition("t", 0, 1))
 
@@ -76,3 +79,26 @@ def test_a_tolerated_or_muted_lag_raises_no_alert(clocked: tuple[Node, Clock]) -
     await_tolerated(1, 0)
     node.cli("problems", "mute", "no_consumer", "--for", "1h")
     await_tolerated(1, 1)
+
+
+def test_a_marker_is_no_lag_after_the_partition_has_forgotten_its_producer(clocked: tuple[Node, Clock]) -> None:
+    node, clock = clocked
+    node.create_topic("t")
+    producer = transactional(node.kafka, "rare")
+    write(producer, "t", b"read")
+    producer.commit_transaction(PATIENCE_S)
+    commit(node.kafka, "g", TopicPartition("t", 0, 1))
+    wait_for(lambda: node.partitions("t")[0]["committed_offset"] == 2, "the marker")
+    request = DescribeProducersRequest(topics=[DescribeProducersRequest.TopicRequest(name="t", partition_indexes=[0])])
+    days = itertools.count(1)
+
+    def has_forgotten_the_producer() -> bool:
+        clock.set_ahead(min(next(days), 6) * DAY_S)
+        return not node.request(request, 0).topics[0].partitions[0].active_producers
+
+    wait_for(has_forgotten_the_producer, pause_s=0.5)
+    for source in "the cache", "the disk":
+        assert wait_for(lambda: metrics(node, "andyx_subscription_lag_seconds", '"kafka:g"')) == [0], source
+        assert listed_subscriptions(node) == {}, source
+        node.stop()
+        node.start()

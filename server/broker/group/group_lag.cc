@@ -111,7 +111,7 @@ bool is_age_known(PartitionLog& partition, Offset offset) {
 }
 
 void find_age(PartitionLog& partition, Offset offset, std::function<void(std::uint64_t)> found) {
-  if (!partition.reader().has_transactions())
+  if (!may_hide_offsets(partition, offset))
     return read_age(partition, offset, offset, 0, std::move(found));
   // Most consumers commit the offset of the marker that follows their last message.
   measure_lag_from(partition, offset,

@@ -439,6 +439,7 @@ void PartitionReader::peek(Offset offset, std::size_t max_bytes, Fetched fetched
   LogRun run = cached_stored(offset, max_bytes,
                              is_stable ? Isolation::kReadCommitted : Isolation::kReadUncommitted);
   if (!run.batches.empty()) {
+    met_transaction_ = met_transaction_ || run.batches.has(batch::Trait::kTransactional);
     hide_aborted(run.batches, AbortedTransactions(std::move(run.aborted)));
     return fetched(std::move(run.batches));
   }

@@ -61,6 +61,10 @@ void scan_hidden(PartitionLog& partition, Offset from, std::move_only_function<v
   scan_hidden(partition, from, kMaxHiddenScanReads, std::move(done));
 }
 
+bool may_hide_offsets(PartitionLog& partition, Offset next) {
+  return partition.reader().has_transactions() || next + 1 == partition.core().committed_offset();
+}
+
 void measure_lag_from(PartitionLog& partition, Offset next, LagFound found) {
   auto report = [&partition, next, found = std::move(found)]() mutable {
     const Offset end = std::max(next, partition.core().committed_offset());
@@ -69,7 +73,7 @@ void measure_lag_from(PartitionLog& partition, Offset next, LagFound found) {
     }) + unstable_markers(partition, next);
     found(end - next - std::min(end - next, hidden));
   };
-  if (!partition.reader().has_transactions() || next >= partition.reader().stable_offset())
+  if (!may_hide_offsets(partition, next) || next >= partition.reader().stable_offset())
     return report();
   scan_hidden(partition, next, kMaxHiddenScanReads, std::move(report));
 }

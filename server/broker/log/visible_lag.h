@@ -22,6 +22,10 @@ using LagFound = std::move_only_function<void(std::uint64_t messages)>;
 // Continues the scan from `from`, which adds to PartitionReader::hidden().
 void scan_hidden(PartitionLog& partition, Offset from, std::move_only_function<void()> done);
 
+// Returns false if all offsets from `next` on are messages. A single one can be the marker of a
+// producer that the partition has forgotten.
+bool may_hide_offsets(PartitionLog& partition, Offset next);
+
 // Counts the messages from `next` to the committed offset, for a Kafka consumer group.
 void measure_lag_from(PartitionLog& partition, Offset next, LagFound found);
 
