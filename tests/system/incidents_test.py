@@ -1,5 +1,6 @@
 """What the server ignores, forgets or leaves open is a problem, which ends with its remedy."""
 
+import re
 import subprocess
 import time
 from pathlib import Path
@@ -7,14 +8,14 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
-from support.aging import HOUR_S, Clock
+from support.aging import DAY_S, HOUR_S, Clock
 from support.nodes import ENVIRONMENT, Node
 from support.packages import CLI, SERVER
 from support.problems import PROBLEMS, await_cleared, await_problem, with_code
 from support.servers import Servers
-from support.waiting import PATIENCE_S
+from support.waiting import PATIENCE_S, wait_for
 
-INVALID_TIME = "invalid_message_time"
+INVALID_TIME, RETENTION_LOSS = "invalid_message_time", "retention_loss"
 
 
 def send_record(node: Node, topic: str, headers: dict[str, str]) -> None:
@@ -45,7 +46,7 @@ def test_invalid_times_are_a_problem_of_their_topic_for_an_hour(servers: Servers
     node.cli("produce", "valid", "job", "--ttl", "1h")
     for topic, (header, value, _) in cases.items():
         send_record(node, topic, {header: value})
-    node.cli("produce", "native", "one", "--count", "2", "--header", f"andyx-expires={soon_s}")
+    node.cli("produce", "native", "--header", f"andyx-expires={soon_s}", stdin="one\ntwo\n")
 
     found = {each["topic"].rpartition("/")[2]: each for each in with_code(node.http("GET", PROBLEMS), INVALID_TIME)}
     assert found.keys() == {"native", *cases}
@@ -109,3 +110,62 @@ def test_a_reachable_port_that_bypasses_authentication_is_a_problem(tmp_path: Pa
     in_own_network(script, tmp_path)
     names = ("native", "http", "private", "unsecured")
     assert [name for name in names if "authentication_bypassed" in (tmp_path / name).read_text()] == ["native", "http"]
+
+
+def delete_by_retention(node: Node, topic: str) -> None:
+    node.cli("produce", topic, "unread")
+    wait_for(lambda: all(each["start_offset"] == each["committed_offset"] for each in node.partitions(topic)), "the deletion")
+
+
+def test_a_loss_through_retention_survives_a_restart_until_it_is_accepted(servers: Servers, tmp_path: Path) -> None:
+    node = servers.new_node()
+    clock = Clock(tmp_path / "clock", node)
+    node.start()
+    node.create_topic("payments", 1)
+    node.cli("retention", "set", "payments", "--retention", "1s", "--yes")
+    node.cli("subscription", "create", "payments", "ledger")
+    delete_by_retention(node, "payments")
+    loss = await_problem(node, RETENTION_LOSS, topic="andyx://default/default/default/payments")
+    assert " 1 unacknowledged" in loss["summary"]
+    node.stop()
+    node.start()
+    await_problem(node, RETENTION_LOSS, id=loss["id"], summary=loss["summary"])
+
+    node.cli("problems", "accept", loss["id"])
+    await_cleared(node, RETENTION_LOSS)
+    delete_by_retention(node, "payments")
+    assert " 2 unacknowledged" in await_problem(node, RETENTION_LOSS, id=loss["id"])["summary"]
+    clock.set_ahead(DAY_S + 60)
+    await_cleared(node, RETENTION_LOSS)
+
+
+def test_a_deleted_delayed_message_is_a_loss_without_subscriptions(servers: Servers) -> None:
+    node = servers.new_node()
+    node.start()
+    node.create_topic("reminders", 1)
+    node.cli("produce", "reminders", "--deliver-at", "1h", stdin="first\nsecond\n")
+    node.cli("retention", "set", "reminders", "--retention", "1s", "--yes")
+    assert " 2 unacknowledged" in await_problem(node, RETENTION_LOSS, topic="andyx://default/default/default/reminders")["summary"]
+
+
+def test_a_first_node_without_a_join_list_is_a_problem_once_it_has_company(tmp_path: Path) -> None:
+    script = """
+        ip address add 192.0.2.1/32 dev lo
+        export ANDYX_SERVER=192.0.2.1:7001
+        node() {
+            "$0" --node-id "$1" --data-dir "data$1" --listen "192.0.2.1:700$1" --http-listen off --kafka-listen off \\
+                "${@:2}" >"$1.log" 2>&1 &
+            until grep -qs "ready on" "$1.log"; do sleep 0.05; kill -0 $!; done
+        }
+        has_problem() { "$cli" problems >listed || true; grep -q join_missing listed; }
+        node 1; first=$!
+        if has_problem; then exit 1; fi
+        node 2 --join 192.0.2.1:7001
+        until has_problem; do sleep 0.1; done
+        cp listed before
+        kill $first; wait $first; rm 1.log
+        node 1 --join 192.0.2.1:7001,192.0.2.1:7002
+        while has_problem; do sleep 0.1; done
+    """
+    in_own_network(script, tmp_path)
+    assert re.findall(r"join_missing:\d+", (tmp_path / "before").read_text()) == ["join_missing:1"]
