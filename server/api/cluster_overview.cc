@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "server/api/own_problems.h"
 #include "server/api/released_calls.h"
 #include "server/backup/backups.h"
 #include "server/base/storage_trouble.h"
@@ -212,8 +213,13 @@ void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, Done<SafeT
   const auto to = controller_to_ask(admitted.loop().node(), admitted.session().node_id() != 0);
   if (!to) return done(unsafe_without_controller(to.error()));
   ask_node(admitted.loop(), kSafeToStopCall, *to, node,
-           [respond = std::move(done)](const Result<SafeToStop>& advice) mutable {
-             respond(advice ? *advice : unsafe_without_controller(advice.error().message));
+           [is_whole = shows_node_details(admitted.session()),
+            respond = std::move(done)](Result<SafeToStop> advice) mutable {
+             if (!advice) return respond(unsafe_without_controller(advice.error().message));
+             // The reason can name a topic of any tenant.
+             if (!is_whole && !advice->safe)
+               advice->why = "the reason is shown only to users who monitor the whole cluster";
+             respond(std::move(advice));
            });
 }
 

@@ -1,6 +1,7 @@
 // Defines the calls of released_calls.h that collect the state of nodes and of the cluster.
 #include "protocol/frame/abilities.h"
 #include "server/api/released_calls.h"
+#include "server/api/status_problems.h"
 #include "server/api/upgrade.h"
 #include "server/broker/activity/activity_survey.h"
 #include "server/broker/calls/over_mains.h"
@@ -204,6 +205,11 @@ void ask_cluster_status(CoreLoop& here, NodeId controller, NodeLinks::Done done)
   call_node(here, controller, write, limits::kNodeGatherMs, std::move(done));
 }
 
+Problems read_status_problems(const protocol::ClusterStatusReply& reply) {
+  if (reply.problems() != nullptr) return read_problems(reply.problems());
+  return reply.nodes() != nullptr ? read_released_notes(reply) : Problems{};
+}
+
 ClusterCondition read_cluster_condition(const NodeFrame& response) {
   const auto* reply = response.frame->body_as_ClusterStatusReply();
   using flatbuffers::GetString;
@@ -214,8 +220,7 @@ ClusterCondition read_cluster_condition(const NodeFrame& response) {
         {node->node_id(), GetString(node->host()) + ':' + std::to_string(node->port()),
          GetString(node->status()), node->alive(), node->disk_bytes(), node->disk_free_bytes()});
   }
-  cluster.problems =
-      reply->problems() != nullptr ? read_problems(reply->problems()) : read_released_notes(*reply);
+  cluster.problems = read_status_problems(*reply);
   return cluster;
 }
 

@@ -87,9 +87,22 @@ void add_connection_problem(const Node& node, Problems& all) {
   found.tenant = kOperatorsOnly;
 }
 
+// Nodes on one machine are a trial, and they share its disk.
+void add_join_problem(const Node& node, const Image& image, Problems& all) {
+  const Config& config = node.config;
+  const bool can_create_cluster =
+      config.join.empty() && config.metadata_store.is_raft() && (config.roles & kMetadataRole) != 0;
+  if (!can_create_cluster || image.nodes.size() < 2 || net::is_loopback(node.advertise)) return;
+  all.push_back(
+      node_problem(problems::kJoinMissing, config.node_id,
+                   "has no join list, so it creates a second cluster if it loses its disk"));
+}
+
 void add_backup_problems(const Node& node, Problems& all) {
   const auto health = backup_health(node);
   if (!health) return;
+  for (Problem& kept : node.backups->controller().kept_backup_problems())
+    all.push_back(std::move(kept));
   for (const auto& [kind, error] : health->problems) {
     const char* const prefix =
         kind.code == kBackupFailing.code ? "the latest backup has failed: " : "";
@@ -126,6 +139,7 @@ Problems own_problems(const Node& node) {
   add_certificate_problem(node, polled);
   add_connection_problem(node, polled);
   add_listener_problems(node.config, *image, polled);
+  add_join_problem(node, *image, polled);
   add_backup_problems(node, polled);
   add_limit_problems(node, polled);
   node.problems->report("polled", std::move(polled));
@@ -142,6 +156,12 @@ bool shows_problem(Session& session, const Problem& problem) {
   if (problem.topic_id == 0) return shows_problems_of(session, problem.tenant);
   const auto topic = session.image().find_topic(problem.topic_id);
   return topic && access.shows(session, *topic);
+}
+
+bool shows_node_details(Session& session) {
+  const Access& access = session.access();
+  return access.shows_all_quotas(session) ||
+         access.permits(session, Right::kOperate, Place::cluster());
 }
 
 bool shows_problems_of(const Session& session, const std::string& tenant) {

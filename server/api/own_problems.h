@@ -15,6 +15,8 @@ class Session;
 Problems own_problems(const Node& node);
 
 bool shows_problem(Session& session, const Problem& problem);
+// Returns whether the session may read the notes of nodes, which can name the topics of any tenant.
+bool shows_node_details(Session& session);
 // Returns whether the session may see the problems and the limits of a tenant.
 bool shows_problems_of(const Session& session, const std::string& tenant);
 

@@ -10,7 +10,9 @@
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/session/access.h"
 #include "server/broker/session/session.h"
+#include "server/core/cluster/cluster_problems.h"
 #include "server/core/cluster/problem_kinds.h"
+#include "server/core/cluster/released_notes.h"
 #include "server/core/metadata/problem_mutes.h"
 
 namespace andyx::server {
@@ -24,23 +26,37 @@ constexpr std::uint64_t kMaxMuteMs = 90 * 86'400'000ULL;
 // The problems of nodes and replicas do not list their topics, so they can concern any.
 bool concerns_topic(const Problem& one, const std::string& topic) {
   return topic.empty() || one.topic == topic || one.code == problems::kNodeSilent.code ||
-         one.code == problems::kUnderReplicated.code || one.code == problems::kNodeNote.code ||
+         one.code == problems::kUnderReplicated.code || is_problem_of_node(one) ||
          (one.is_error && problem_kind(one.code).origin == ProblemOrigin::kCluster);
+}
+
+// Leaves only the messages that failovers have discarded from the topics that the session may see.
+void hide_foreign_discards(const Session& session, Problems& all) {
+  const auto total = std::ranges::find(all, problems::kMessagesDiscarded.code, &Problem::code);
+  if (total == all.end()) return;
+  std::uint64_t messages = 0;
+  for (const Topic& topic : session.image().topics_by_id) {
+    std::uint64_t of_topic = 0;
+    for (const PartitionRecord& partition : topic.partitions())
+      of_topic += partition.discarded.count();
+    if (of_topic > 0 && session.access().shows(session, topic)) messages += of_topic;
+  }
+  total->summary = discard_problem(messages).summary;
+  total->messages = messages;
+  if (messages == 0) all.erase(total);
 }
 
 ProblemReport visible_report(Session& session, const std::string& topic, ProblemReport report) {
   const TimeUs now_us = net::wall_time_us();
   std::erase_if(report.problems, [&](const Problem& one) {
-    return !concerns_topic(one, topic) || !shows_problem(session, one);
+    return !concerns_topic(one, topic) || !(is_problem_of_node(one) || shows_problem(session, one));
   });
   apply_mutes(report.problems, session.image(), now_us);
+  if (!shows_node_details(session)) {
+    hide_node_details(report.problems);
+    hide_foreign_discards(session, report.problems);
+  }
   for (Problem& one : report.problems) {
-    // The note of a node can name paths, and the topics of any tenant.
-    if (one.code == problems::kNodeNote.code && !session.access().shows_all_quotas(session)) {
-      one.summary =
-          "node " + std::to_string(one.nodes.front()) + " needs the attention of an operator";
-      one.remedy = "Ask an operator to run andyx-cli problems.";
-    }
     one.summary = as_sentence(std::move(one.summary));
     if (one.code == problems::kDeadLetters.code) report.waiting_dead_letters += one.messages;
   }
@@ -93,6 +109,15 @@ std::uint64_t fingerprint_for_mute(const Problem& one, const MuteRequest& reques
   return request.accepts_loss && one.code == problems::kRetentionLoss.code
              ? static_cast<std::uint64_t>(net::wall_time_us())
              : one.fingerprint();
+}
+
+// Returns the note that had the id `wanted` before 0.7.0, or otherwise `all`.
+Problems candidates_for_mute(const Problems& all, std::string_view wanted) {
+  for (const Problem& one : all) {
+    if (auto note = former_note(one, all); note && one.topic.empty() && note->id() == wanted)
+      return {std::move(*note)};
+  }
+  return all;
 }
 
 void propose_mutes(CoreLoop& here, std::vector<ProblemMute> mutes, StatusDone done) {
@@ -189,21 +214,22 @@ void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, 
     const Status room = check_room_for_mute(here.image(), tenant, request.problem);
     ANDYX_TRY_DONE(done, room);
   }
-  survey_problems(here, {},
-                  [&here, until_us, tenant, wanted = std::move(request),
-                   respond = std::move(done)](const ProblemReport& report) mutable {
-                    std::vector<ProblemMute> mutes;
-                    for (const Problem& one : report.problems) {
-                      if (!tenant.empty() && one.tenant != tenant) continue;
-                      if (one.code == wanted.problem || one.id() == wanted.problem)
-                        mutes.push_back({one.id(), until_us, one.is_error,
-                                         wanted.accepts_loss
-                                             ? one.messages
-                                             : find_mute(here.image(), one.id()).accepted_messages,
-                                         one.topic_id, fingerprint_for_mute(one, wanted)});
-                    }
-                    propose_mutes(here, std::move(mutes), std::move(respond));
-                  });
+  survey_problems(
+      here, {},
+      [&here, until_us, tenant, wanted = std::move(request),
+       respond = std::move(done)](const ProblemReport& report) mutable {
+        std::vector<ProblemMute> mutes;
+        for (const Problem& one : candidates_for_mute(report.problems, wanted.problem)) {
+          if (!tenant.empty() && one.tenant != tenant) continue;
+          if (one.code == wanted.problem || one.id() == wanted.problem)
+            mutes.push_back({one.id(), until_us, one.is_error,
+                             wanted.accepts_loss
+                                 ? one.messages
+                                 : find_mute(here.image(), one.id()).accepted_messages,
+                             one.topic_id, fingerprint_for_mute(one, wanted)});
+        }
+        propose_mutes(here, std::move(mutes), std::move(respond));
+      });
 }
 
 }  // namespace andyx::server

@@ -1,9 +1,14 @@
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <algorithm>
+#include <iterator>
 
 #include "server/api/cluster_overview.h"
+#include "server/api/status_problems.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/demotion.h"
 #include "server/encoding/descriptions.h"
+#include "server/encoding/tenant_status.h"
 
 namespace andyx::server {
 namespace {
@@ -83,7 +88,90 @@ std::vector<OffsetOfUneven> make_uneven(flatbuffers::FlatBufferBuilder& builder,
   return out;
 }
 
+// Absent vectors stay absent.
+Made<flatbuffers::Vector<NodeId>> copy_node_ids(flatbuffers::FlatBufferBuilder& builder,
+                                                const flatbuffers::Vector<NodeId>* ids) {
+  if (ids == nullptr) return {};
+  return builder.CreateVector(std::vector<NodeId>(ids->begin(), ids->end()));
+}
+
+Made<protocol::ClusterNode> copy_for_tenant(flatbuffers::FlatBufferBuilder& builder,
+                                            const protocol::ClusterNode& node,
+                                            const Problems& shown) {
+  Problems own;
+  std::ranges::copy_if(shown, std::back_inserter(own), [&node](const Problem& one) {
+    return is_problem_of_node(one) && one.nodes.front() == node.node_id();
+  });
+  own.resize(std::min<std::size_t>(own.size(), 1));  // They all have the same summary.
+  const auto host = builder.CreateString(node.host());
+  const auto status = builder.CreateString(node.status());
+  const auto note = builder.CreateString(note_of_node(own));
+  const auto zone = builder.CreateString(node.zone());
+  const auto server_version = builder.CreateString(node.server_version());
+  const auto verdict = builder.CreateString(node.verdict());
+  const auto evidence = builder.CreateString(node.evidence());
+  const auto unreachable_from = copy_node_ids(builder, node.unreachable_from());
+  const auto connect_error = builder.CreateString(node.connect_error());
+  return protocol::CreateClusterNode(
+      builder, node.node_id(), host, node.port(), node.peer_port(), node.roles(), status,
+      node.alive(), node.draining(), node.controller(), node.voter(), node.learner(),
+      node.incarnation(), node.version(), node.mains(), node.copies(), node.bytes_in(),
+      node.bytes_out(), node.disk_bytes(), node.disk_free_bytes(), note, node.in_rate(),
+      node.out_rate(), node.stored_bytes(), zone, server_version, node.feature_level(), verdict,
+      evidence, node.demoted(), node.demoted_by_operator(), unreachable_from, connect_error);
+}
+
 }  // namespace
+
+// The controller's response is copied, because a controller of any version sends the whole status
+// to other nodes.
+Made<protocol::ClusterStatusReply> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                             ForTenant<protocol::ClusterStatusReply> status) {
+  const protocol::ClusterStatusReply& whole = status.whole;
+  Problems shown = read_status_problems(whole);
+  hide_node_details(shown);
+  std::vector<std::string> summaries;
+  for (const Problem& one : shown) {
+    if (one.tenant.empty() && std::ranges::count(summaries, one.summary) == 0)
+      summaries.push_back(one.summary);
+  }
+  std::vector<Made<protocol::ClusterNode>> nodes;
+  if (whole.nodes() != nullptr) {
+    for (const protocol::ClusterNode* node : *whole.nodes())
+      nodes.push_back(copy_for_tenant(builder, *node, shown));
+  }
+  std::vector<OffsetOfUneven> uneven;
+  if (whole.uneven() != nullptr) {
+    for (const protocol::NodeUnevenness* one : *whole.uneven()) {
+      uneven.push_back(protocol::CreateNodeUnevenness(
+          builder, one->node_id(), one->copies(), one->score(), one->number(), one->measured()));
+    }
+  }
+  const auto cluster_id = builder.CreateString(whole.cluster_id());
+  const auto word = builder.CreateString(whole.status());
+  const auto voters = copy_node_ids(builder, whole.voters());
+  const auto node_vector = builder.CreateVector(nodes);
+  const auto note = builder.CreateString(fmt::to_string(fmt::join(summaries, "; ")));
+  const auto uneven_vector = builder.CreateVector(uneven);
+  const auto store = builder.CreateString(whole.metadata_store());
+  const auto notes = builder.CreateVectorOfStrings(summaries);
+  return protocol::CreateClusterStatusReply(
+      builder, cluster_id, word, whole.controller(), whole.controller_epoch(), whole.version(),
+      voters, node_vector, whole.partitions(), whole.under_replicated(), whole.without_main(),
+      whole.balancing_paused(), whole.moves(), note, whole.metadata_group(), whole.by_traffic(),
+      whole.by_disk(), uneven_vector, store, whole.feature_level(), whole.discarded(), notes,
+      whole.zone_violations(), whole.voters_violate_zones(), whole.healthy(), whole.move_rate(),
+      whole.replicas_to_move(), whole.bytes_to_move(), whole.seconds_to_move(),
+      whole.upgrade_held(), whole.automatic_demotion());
+}
+
+Made<protocol::ClusterStatusReply> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                             ForTenant<ClusterOverview> status) {
+  flatbuffers::FlatBufferBuilder scratch;
+  const auto whole = make_info(scratch, status.whole);
+  return make_info(builder, ForTenant<protocol::ClusterStatusReply>{
+                                *flatbuffers::GetTemporaryPointer(scratch, whole)});
+}
 
 Made<protocol::ClusterStatusReply> make_info(flatbuffers::FlatBufferBuilder& builder,
                                              const ClusterOverview& view) {

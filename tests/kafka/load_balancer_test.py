@@ -17,6 +17,7 @@ import pytest
 
 from support.nodes import Cluster, free_address
 from support.packages import REPOSITORY, SERVER, program
+from support.problems import await_problem
 from support.waiting import PATIENCE_S, wait_for
 
 BALANCER, PASSWORD = "192.0.2.1", "a good password"
@@ -121,5 +122,5 @@ def test_a_shared_address_and_a_missing_listener_are_reported(new_cluster: Calla
     cluster = new_cluster("--kafka-advertise", free_address(), size=2)
     cluster[1].options += ["--kafka-listen", f"{cluster[1].kafka},external={free_address()}"]
     cluster.start()
-    wait_for(lambda: "nodes 1, 2 have the same address for the Kafka listener default" in cluster[1].cli("problems"))
-    wait_for(lambda: "node 2 lacks the Kafka listener external" in cluster[1].cli("problems"))
+    assert "listener default" in await_problem(cluster[1], "kafka_address_shared", nodes=[1, 2])["summary"]
+    assert "listener external" in await_problem(cluster[1], "kafka_listener_missing", nodes=[2])["summary"]

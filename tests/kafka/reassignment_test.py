@@ -5,9 +5,9 @@ import random
 import pytest
 from confluent_kafka import KafkaError
 
-from support.nodes import Cluster, Node
+from support.nodes import Cluster, Node, basic_auth
 from support.operating import BROKER, configure, reassign, reassignments
-from support.problems import await_cleared, await_problem
+from support.problems import PROBLEMS, await_cleared, await_problem, with_code
 from support.raw import record_batch
 from support.records import fetch, on_main, produce, topic_metadata, values_of
 from support.waiting import wait_for
@@ -100,6 +100,15 @@ def test_an_unclean_election_reports_its_loss(cluster: Cluster, topic: str) -> N
     cluster[2].start()
     assert wait_for(lambda: cluster[1].cli_json("cluster", "status").get("discarded"), "the report") == 1
     await_problem(cluster[1], "messages_discarded")
+
+    cluster[1].cli("tenant", "settings", "default", "--set", "authorization=true")
+    for tenant in "default", "shop":
+        cluster[1].cli("user", "create", f"of-{tenant}", "--admin", tenant, stdin="a long password\n")
+    await_problem(cluster[1], "messages_discarded", basic_auth("of-default", "a long password"))
+    assert not with_code(cluster[1].http("GET", PROBLEMS, headers=basic_auth("of-shop", "a long password")), "messages_discarded")
+    cluster[1].cli("tenant", "settings", "default", "--set", "authorization=false")
+    cluster.settle()
+
     cluster[1].cli("problems", "accept", "messages_discarded")
     await_cleared(cluster[3], "messages_discarded")
 

@@ -10,6 +10,7 @@ import pytest
 from harness.loop_disk import LoopDisk
 
 from support.nodes import Cluster, Node, run_program
+from support.problems import await_cleared, await_problem
 from support.waiting import wait_for
 
 
@@ -65,8 +66,10 @@ def test_a_disk_is_added_and_drained_while_clients_write(start_node: Callable[..
     assert node.try_cli("cluster", "erase", "--yes").returncode == 0
     restart(node, "--disks", added, "--drain-disks", added)
     wait_for(lambda: replicas_after_writing(node, written) == [8, 0])
+    await_problem(node, "disk_drained", nodes=[1])
     restart(node)
     assert replicas(node) == [8]
+    await_cleared(node, "disk_drained", "disk_draining")
     assert sorted(consumed + node.cli(*consume, str(len(written) - 100)).split()) == written
 
 
@@ -94,11 +97,14 @@ def test_a_last_replica_waits_for_its_disk(start_node: Callable[..., Node], tmp_
     for options in ("--disks", added), ():
         restart(node, *options)
         wait_for(lambda: "4 without a main" in note(node))
+        await_problem(node, "disk_failed", nodes=[1])
+        await_problem(node, "replicas_offline", nodes=[1])
         results = [node.try_cli("--timeout", "2s", "read", "t", "-p", str(index)) for index in range(8)]
         assert sorted(each.returncode == 0 for each in results) == [False] * 4 + [True] * 4
     assert not list(added.iterdir())
     restart(node, "--disks", tmp_path / "unmounted")
     assert stored(node) == written
+    await_cleared(node, "disk_failed", "replicas_offline")
     restart(node, "--accept-data-loss")
     wait_for(lambda: replicas(node) == [8, 0])
     wait_for(lambda: "the next start of the node forgets it" in note(node))
@@ -158,6 +164,9 @@ def test_replicas_leave_a_full_disk(disk: LoopDisk, start_node: Callable[..., No
     wait_for(lambda: replicas(node) == [4, 0])
     write(node, written)
     assert stored(node) == written
+    await_problem(node, "disk_full", nodes=[1])
+    (disk.path / "other").unlink()
+    await_cleared(node, "disk_full")
 
 
 def test_an_earlier_copy_is_not_overwritten_by_a_move(start_node: Callable[..., Node], tmp_path: Path) -> None:

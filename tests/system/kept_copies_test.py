@@ -8,6 +8,7 @@ import pytest
 from disks_test import note, replicas, restart, stored, write
 from support.faulty_disk import FaultyDisk
 from support.nodes import Cluster, Node
+from support.problems import await_cleared, await_problem
 from support.waiting import wait_for
 
 DISK = "cluster", "disk"
@@ -70,6 +71,7 @@ def test_a_shorter_copy_is_kept_until_it_is_deleted(start_node: Callable[..., No
     node.cli("produce", "t", stdin="new\n" * 300)
     node.cli(*DISK, "add", "1", first)
     assert copies(node) == [("first", 200)]
+    await_problem(node, "copies_kept", nodes=[1])
     erased = node.try_cli("cluster", "erase", "--yes")
     assert erased.returncode == 3
     assert "kept copies" in erased.stdout + erased.stderr
@@ -78,6 +80,7 @@ def test_a_shorter_copy_is_kept_until_it_is_deleted(start_node: Callable[..., No
     assert (node.try_cli(*delete, "0").returncode, copies(node)) == (3, [("first", 200)])
     node.cli(*delete, "0", "--accept-data-loss")
     assert (copies(node), stored(node)) == ([], ["new"] * 300)
+    await_cleared(node, "copies_kept")
 
 
 def test_a_copy_is_erased_with_its_topic(start_node: Callable[..., Node], tmp_path: Path) -> None:

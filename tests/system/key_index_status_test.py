@@ -11,6 +11,7 @@ from confluent_kafka.admin import AdminClient
 
 from support.aging import metrics
 from support.nodes import Cluster, Node
+from support.problems import await_problem
 from support.waiting import PATIENCE_S, wait_for
 
 UPDATES = "".join(json.dumps({"key": f"k{number % 2}", "payload": str(number)}) + "\n" for number in range(100))
@@ -29,7 +30,7 @@ def described(node: Node, topic: str) -> Any:
 
 def index_problems(node: Node) -> list[str]:
     problems = node.http("GET", "/api/v3/activities/problems")["problems"]
-    return [each["summary"] for each in problems if each["code"] == "node_note" and "key index" in each["summary"]]
+    return [each["summary"] for each in problems if each["code"] in ("key_index_building", "key_index_failing")]
 
 
 def only_fails_on(node: Node, replicas: int) -> bool:
@@ -111,7 +112,7 @@ def test_a_failing_index_is_reported_until_it_recovers(start_node: Callable[...,
     node.cli("produce", "t", "--input", "json", stdin=UPDATES)
     compacted = node.try_cli("topic", "compact", "t")
     assert (compacted.returncode != 0, "key index" in compacted.stdout + compacted.stderr) == (True, True)
-    wait_for(lambda: any("cannot update" in each for each in index_problems(node)), "the problem")
+    await_problem(node, "key_index_failing", nodes=[1])
     assert node.try_cli("cluster", "status", "--check").returncode != 0
     assert metrics(node, "andyx_topic_key_index_failing_replicas") == [1]
     assert metrics(node, "andyx_topic_key_index_lag_messages") == [100]

@@ -13,7 +13,8 @@ from compaction_settings_test import REJECTED, cli_error
 from support.aging import DAY_S, HOUR_S, Clock
 from support.backups import Store, back_up
 from support.metadata_stores import redis_store
-from support.nodes import Cluster, Node, basic_auth
+from support.nodes import Cluster, Node, basic_auth, run_program
+from support.packages import CLI
 from support.problems import PROBLEMS, await_cleared, await_problem, problem_gauge, with_code
 from support.served_store import ServedStore, s3_error
 from support.servers import Servers
@@ -183,9 +184,9 @@ def test_a_single_voter_and_a_silent_node_are_problems(new_cluster: Callable[...
     first, second, _ = cluster
     first.start()
     second.start()
-    await_problem(first, "cluster_note")
+    await_problem(first, "single_voter")
     cluster.start()
-    await_cleared(first, "cluster_note")
+    await_cleared(first, "single_voter", "voters_joining")
     os.kill(second.pid, signal.SIGSTOP)
     try:
         await_problem(first, "node_silent", nodes=[2])

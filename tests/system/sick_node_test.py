@@ -9,7 +9,7 @@ import pytest
 
 from support.faulty_disk import Call, FaultyDisk
 from support.nodes import Cluster, Node
-from support.problems import await_problem
+from support.problems import await_cleared, await_problem
 from support.waiting import wait_for
 
 pytestmark = pytest.mark.failover
@@ -71,7 +71,9 @@ def test_an_operator_can_demote_the_controller_until_further_notice(cluster: Clu
     cluster.settle()
     assert (status_of(other, node)["status"], status_of(other, node)["copies"]) == ("demoted", status_of(other, other)["copies"])
     assert "is demoted" in other.try_cli("cluster", "elect", "orders", "0", "--to", str(node.id)).stderr
+    await_problem(other, "node_demoted", nodes=[node.id])
     other.http("PUT", f"/api/v3/clusters/nodes/{node.id}/demotion", {"demoted": False})
+    await_cleared(other, "node_demoted")
     wait_for(lambda: status_of(other, node)["mains"] > 0, "the mains to return")
 
     other.cli("cluster", "demote", "--automatic", "off")

@@ -97,6 +97,7 @@ def test_a_stalled_sorter_is_a_warning_until_it_resumes(small_node: Node) -> Non
     assert "--min-free-bytes" in node.cli("cluster", "status", "--check")
     assert cause in node.cli("node", "status")
     assert problems() == ["warning"]
+    await_problem(node, "sorting_behind", nodes=[1])
     assert metrics(node, "andyx_disk_sorting_stalled") == [1]
     assert node.http("GET", "/readyz") == node.http("GET", "/readyz/in-sync") == "ready\n"
     append(node, range(ROUNDS, ROUNDS + 1))

@@ -75,6 +75,20 @@ std::string note_of(Session& session, NodeId node) {
   return {};
 }
 
+// Returns whether the drain cannot finish until an operator intervenes.
+bool is_drain_blocked(Session& session, NodeId node, const std::string& note) {
+  if (note.empty()) return false;
+  const auto cluster = session.client.admin().cluster_status();
+  // Below this level, the controller can be older than 0.7.0, and then sends only the note.
+  constexpr std::uint32_t kLevelWithProblems = 5;
+  if (!cluster || cluster->feature_level < kLevelWithProblems)
+    return note.starts_with(kDrainBlockedNote);
+  const auto listing = session.client.admin().problems();
+  return listing && std::ranges::any_of(listing->problems, [node](const client::ProblemInfo& one) {
+           return one.code == "drain_blocked" && std::ranges::count(one.nodes, node) > 0;
+         });
+}
+
 Outcome await_drain(Session& session, const ClusterDrain& command) {
   const std::string name = node_name(command.node);
   ClusterWait wait(command.waiting);
@@ -100,7 +114,7 @@ Outcome await_drain(Session& session, const ClusterDrain& command) {
       return finish(tools::kRefused, "the drain of " + name + " was canceled");
     } else if (node.copies == 0) {
       return finish(tools::kDone, name + " is drained and can be removed");
-    } else if (node.note.starts_with(kDrainBlockedNote)) {
+    } else if (is_drain_blocked(session, command.node, node.note)) {
       return finish(tools::kRefused, name + ' ' + node.note);
     } else if (!node.note.empty()) {
       progress += ", and " + node.note;
@@ -163,7 +177,7 @@ Outcome run_command(Session& session, const ClusterDrain& command) {
   std::string sentence =
       name + (on ? " is draining: its replicas move to other nodes, and it receives no new ones"
                  : " accepts replicas again");
-  if (note.starts_with(kDrainBlockedNote)) sentence = name + " is marked for draining";
+  if (is_drain_blocked(session, command.node, note)) sentence = name + " is marked for draining";
   if (!note.empty()) sentence += "\nnote: " + name + ' ' + note;
   return told(session, drained, {{"node_id", command.node}, {"draining", on}, {"note", note}},
               sentence);

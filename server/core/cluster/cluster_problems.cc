@@ -27,21 +27,13 @@ void add_effects(Problem& cause, const Problems& effects) {
   for (const Problem& one : effects) cause.effects.push_back(as_sentence(one.summary));
 }
 
-// Takes the problems of the offline nodes as effects, unless only operators may see them.
-Problem offline_problem(const ClusterCondition& cluster, Problems& reported) {
+Problem offline_problem(const ClusterCondition& cluster) {
   Problem found(problems::kNodeOffline, {});
   std::vector<std::string> names;
   for (const ClusterCondition::Member& node : cluster.nodes) {
     if (node.is_alive) continue;
     found.nodes.push_back(node.id);
     names.push_back(fmt::format("{} ({})", node.id, node.address));
-    std::erase_if(reported, [&](const Problem& one) {
-      const bool is_effect = one.tenant.empty() && one.nodes == std::vector{node.id} &&
-                             (one.code == problems::kNodeNote.code ||
-                              problem_kind(one.code).former_code == problems::kNodeNote.code);
-      if (is_effect) found.effects.push_back(as_sentence(one.summary));
-      return is_effect;
-    });
   }
   const bool one = names.size() == 1;
   found.summary = fmt::format("{} {} {} offline", one ? "node" : "nodes", fmt::join(names, ", "),
@@ -57,7 +49,7 @@ void add_availability_problems(const ClusterCondition& cluster, Problems& report
       reported, {&problems::kNodeUnreachable, &problems::kNodeSlow, &problems::kNodeUnstable,
                  &problems::kConnectionsFailing, &problems::kLinkFailing});
   take_problems(reported, {&problems::kNodeOffline});  // It only counts the nodes.
-  if (Problem offline = offline_problem(cluster, reported); !offline.nodes.empty())
+  if (Problem offline = offline_problem(cluster); !offline.nodes.empty())
     causes.insert(causes.begin(), std::move(offline));
   const auto cause = std::ranges::find(causes, true, &Problem::is_error);
   const bool is_explained = cause != causes.end();
@@ -86,9 +78,17 @@ bool has_sick_verdict(const ClusterCondition& cluster, NodeId node) {
   });
 }
 
+// The share gives a large disk time to grow. The minimum warns a small one before its writes stop,
+// which by default happens at 512 MiB.
+bool is_low_on_space(const ClusterCondition::Member& node) {
+  constexpr std::uint64_t kMinFreeBytes = 1'000'000'000, kMinFreePercent = 10;
+  const std::uint64_t usable_bytes = node.disk_bytes + node.disk_free_bytes;
+  return node.disk_bytes > 0 &&
+         node.disk_free_bytes < std::max(kMinFreeBytes, usable_bytes / 100 * kMinFreePercent);
+}
+
 void add_member_problems(const ClusterCondition::Member& node, bool is_silent, Problems& all) {
-  constexpr std::uint64_t kLowDiskBytes = 5'000'000'000;
-  if (node.disk_bytes > 0 && node.disk_free_bytes < kLowDiskBytes) {
+  if (is_low_on_space(node)) {
     all.emplace_back(problems::kLowDisk,
                      fmt::format("the disk of node {} has only {:.1f} GB free", node.id,
                                  static_cast<double>(node.disk_free_bytes) / 1e9));
@@ -105,6 +105,37 @@ Problem silent_node_problem(NodeId node) {
   silent.effects = {"Problems, sizes, rates, lag and dead letters are shown without its share."};
   silent.nodes = {node};
   return silent;
+}
+
+Problem discard_problem(std::uint64_t messages) {
+  Problem loss(problems::kMessagesDiscarded,
+               "failovers have discarded up to " + count_text(messages, "acknowledged message"));
+  loss.messages = messages;
+  return loss;
+}
+
+bool is_problem_of_node(const Problem& one) {
+  return one.topic.empty() && !one.nodes.empty() &&
+         (one.code == problems::kNodeNote.code ||
+          problem_kind(one.code).former_code == problems::kNodeNote.code);
+}
+
+void hide_node_details(Problems& all) {
+  for (Problem& one : std::exchange(all, {})) {
+    if (is_problem_of_node(one)) {
+      if (!one.is_error) continue;
+      Problem shown = node_problem(problem_kind(one.code), one.nodes.front(),
+                                   "needs the attention of an operator");
+      shown.is_error = true;
+      shown.remedy = "Ask an operator to run andyx-cli problems.";
+      shown.tenant.clear();
+      shown.since_us = one.since_us;
+      shown.muted_until_us = one.muted_until_us;
+      all.push_back(std::move(shown));
+    } else {
+      all.push_back(std::move(one));
+    }
+  }
 }
 
 Problems cluster_problems(const ClusterCondition& cluster, const std::vector<NodeId>& silent) {
@@ -127,12 +158,7 @@ Problems cluster_problems(const ClusterCondition& cluster, const std::vector<Nod
     add_member_problems(
         node, std::ranges::count(silent, node.id) > 0 && !has_sick_verdict(cluster, node.id), all);
   }
-  if (cluster.discarded > 0) {
-    all.emplace_back(
-        problems::kMessagesDiscarded,
-        "failovers have discarded up to " + count_text(cluster.discarded, "acknowledged message"));
-    all.back().messages = cluster.discarded;
-  }
+  if (cluster.discarded > 0) all.push_back(discard_problem(cluster.discarded));
   return all;
 }
 

@@ -30,5 +30,13 @@ struct ClusterCondition {
 // `silent` lists the nodes that have not reported their own problems.
 Problems cluster_problems(const ClusterCondition& cluster, const std::vector<NodeId>& silent);
 Problem silent_node_problem(NodeId node);
+Problem discard_problem(std::uint64_t messages);
+
+// Returns whether the problem is a part of a node's note. Its summary can name directories and the
+// topics of any tenant.
+bool is_problem_of_node(const Problem& one);
+// Prepares the problems of nodes for tenants. An error keeps a node from leading partitions, which
+// can affect anyone, so it only loses its details. Warnings are removed.
+void hide_node_details(Problems& all);
 
 }  // namespace andyx::server

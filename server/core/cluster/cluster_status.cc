@@ -48,13 +48,6 @@ Problem problem_of_nodes(const ProblemKind& kind, std::vector<NodeId> nodes, std
   return one;
 }
 
-// Every user may see it, so `note` must name neither topics nor paths.
-Problem public_node_problem(const ProblemKind& kind, NodeId node, std::string_view note) {
-  Problem one = node_problem(kind, node, note);
-  one.tenant.clear();
-  return one;
-}
-
 using NodeTest = bool (*)(const NodeRecord&);
 
 std::size_t count_nodes(const Image& image, NodeTest test) {
@@ -266,8 +259,7 @@ std::pair<std::size_t, const Topic*> topics_that_stay(const Image& image, NodeId
 // Adds nothing while the replicas of the draining node are moving.
 void note_drain(const Image& image, NodeId node, Problems& all) {
   if (image.loads.of(node).copies == 0) {
-    all.push_back(
-        public_node_problem(problems::kNodeDrained, node, "is drained and can be removed"));
+    all.push_back(node_problem(problems::kNodeDrained, node, "is drained and can be removed"));
   } else if (const std::string why = why_not_emptied(image, node); !why.empty()) {
     all.push_back(
         node_problem(problems::kDrainBlocked, node, std::string(kDrainBlockedNote) + why));
@@ -277,7 +269,7 @@ void note_drain(const Image& image, NodeId node, Problems& all) {
 // Returns why a node leads nothing any more although it is there.
 std::optional<Problem> why_it_leads_nothing(NodeId node, const ClusterFacts& facts) {
   if (const auto found = facts.astray.find(node); found != facts.astray.end())
-    return public_node_problem(problems::kMetadataDiverged, node, found->second);
+    return node_problem(problems::kMetadataDiverged, node, found->second);
   const auto found = facts.reports.find(node);
   if (found == facts.reports.end()) return {};
   const NodeReport& report = found->second;
@@ -389,7 +381,7 @@ void note_report(const Image& image, const NodeRecord& node, const NodeReport& r
   note_key_indexes(image, node.id, report, all);
   if (node.draining) note_awaited_indexes(image, node.id, facts, all);
   if (!report.damaged.empty()) {
-    all.push_back(public_node_problem(
+    all.push_back(node_problem(
         problems::kReplicasDamaged, node.id,
         std::string(report.disk_problems.empty() ? "has corrupt data in"
                                                  : "has a disk problem or corrupt data in") +
@@ -409,7 +401,7 @@ void note_report(const Image& image, const NodeRecord& node, const NodeReport& r
 Problems problems_of_node(const Image& image, const NodeRecord& node, const ClusterFacts& facts) {
   Problems all;
   const auto add = [&](const ProblemKind& kind, std::string_view note) {
-    all.push_back(public_node_problem(kind, node.id, note));
+    all.push_back(node_problem(kind, node.id, note));
   };
   if (node.draining) note_drain(image, node.id, all);
   if (is_held(node.id, facts)) all.push_back(hold_problem(node.id, *facts.hold));

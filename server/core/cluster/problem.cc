@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "server/core/cluster/problem_kinds.h"
+#include "server/core/cluster/released_notes.h"
 #include "server/core/metadata/problem_mutes.h"
 
 namespace andyx::server {
@@ -54,15 +55,6 @@ TimeUs end_of_mutes(const Problem& one, const Image& image, TimeUs now_us) {
       until_us = std::max(until_us, mute.until_us);
   }
   return until_us;
-}
-
-// Returns the problem with the code and the id that it had before 0.7.0.
-Problem as_former_note(const Problem& one, std::string_view code) {
-  Problem note(problem_kind(code), one.summary);
-  note.is_error = one.is_error;
-  note.nodes = one.nodes;
-  if (code == problems::kClusterNote.code) note.subject = one.summary;
-  return note;
 }
 
 }  // namespace
@@ -153,17 +145,17 @@ void merge_problems(Problems& all) {
 }
 
 void apply_mutes(Problems& all, const Image& image, TimeUs now_us) {
-  for (Problem& one : std::exchange(all, {})) {
-    const ProblemMute own = find_mute(image, one.id());
-    if (has_exact_loss(one) && own.accepted_messages != 0 && own.accepted_messages == one.messages)
-      continue;
+  for (Problem& one : all) {
     one.muted_until_us = end_of_mutes(one, image, now_us);
-    if (const std::string_view former = problem_kind(one.code).former_code; !former.empty()) {
-      one.muted_until_us =
-          std::max(one.muted_until_us, end_of_mutes(as_former_note(one, former), image, now_us));
+    for (const auto& note : {former_note(one), former_note(one, all)}) {
+      if (note)
+        one.muted_until_us = std::max(one.muted_until_us, end_of_mutes(*note, image, now_us));
     }
-    all.push_back(std::move(one));
   }
+  std::erase_if(all, [&image](const Problem& one) {
+    const std::uint64_t accepted = find_mute(image, one.id()).accepted_messages;
+    return accepted != 0 && accepted == one.messages;
+  });
 }
 
 std::size_t limit_problems(Problems& all, std::size_t max) {

@@ -212,7 +212,7 @@ inline constexpr ProblemKind kLogsKept = of_node(
     {.code = "logs_kept",
      .meaning = "A node keeps logs that the restored metadata does not assign to it.",
      .remedy =
-         "Decide whether you need their messages. The summary names the logs and what you can do with them."});
+         "If you do not need their messages, stop the node and run andyx-server metadata free-kept-logs."});
 inline constexpr ProblemKind kMetadataKept = of_node(
     {.code = "metadata_kept",
      .meaning = "A node keeps the metadata from before a recovery.",
@@ -288,7 +288,8 @@ inline constexpr ProblemKind kRetentionLoss{
     .former_code = kNodeNote.code};
 inline constexpr ProblemKind kLowDisk{
     .code = "low_disk",
-    .meaning = "A node has less than 5 GB of free space.",
+    .meaning =
+        "A node has used more than 90% of the disk space that is available to it, or has less than 1 GB left.",
     .remedy =
         "Add disk space, shorten the retention, or delete subscriptions that are no longer needed. Retention deletes nothing from read-only topics.",
     .origin = ProblemOrigin::kCluster};
@@ -492,11 +493,55 @@ inline constexpr ProblemKind kInvalidMessageTime{
         "The header andyx-expires or andyx-deliver-at of a message is malformed or implausible, so the message expires or is delivered at the wrong time.",
     .remedy =
         "Correct the producer. Both headers take a time in milliseconds since 1970, written in decimal digits."};
+inline constexpr ProblemKind kMessageIdsIgnored{
+    .code = "message_ids_ignored",
+    .meaning =
+        "In the last hour, a topic without a deduplication window has received messages with ids, so a repeated message is stored again.",
+    .remedy = "Set the topic's dedup-window-ms, for example to 600000, or stop sending ids."};
+inline constexpr ProblemKind kDelayIgnored{
+    .code = "delay_ignored",
+    .meaning =
+        "In the last hour, a native message had a future time in the header andyx-deliver-at, which delays only Kafka records.",
+    .remedy = "Set the message's delivery time instead of the header."};
+inline constexpr ProblemKind kFilterLacksSchema{
+    .code = "filter_lacks_schema",
+    .meaning =
+        "In the last hour, a filter has skipped messages that start with a schema id, because their namespace has no schemas to decode them with.",
+    .remedy =
+        "Import the schemas, and then replay the messages with andyx-cli subscription reset. If the payloads have no schema, filter by a key or a header instead."};
+inline constexpr ProblemKind kOutputsDropped{
+    .code = "outputs_dropped",
+    .meaning =
+        "In the last day, outputs of acknowledged messages were dropped, because their target topic had been deleted.",
+    .remedy =
+        "If you need the outputs, create the target again, and replay the source with andyx-cli subscription reset. Otherwise, mute this problem."};
+inline constexpr ProblemKind kDeadLetterOriginMissing{
+    .code = "dead_letter_origin_missing",
+    .meaning =
+        "In the last day, a failed message had no room for the headers that record its origin, so its dead letter lacks the subscription, the offset and the reason.",
+    .remedy =
+        "Keep messages at least 7 headers and a few KiB below the limits of 1,000 headers and 8 MiB."};
+inline constexpr ProblemKind kMessagesAtRisk{
+    .code = "messages_at_risk",
+    .meaning =
+        "A main (leader) has failed while producers were using acks main, so its successor may lack acknowledged messages. The problem ends when that node is in sync again with the same disk, or after a day.",
+    .remedy =
+        "Start the node with its disk. It then reports any loss as messages_discarded. If the disk is lost, check the last messages from before the failover, and send the missing ones again. To prevent this, set min-acks to quorum."};
+inline constexpr ProblemKind kAuditEventsLost{
+    .code = "audit_events_lost",
+    .meaning = "In the last day, a node could not write all events to its audit log.",
+    .remedy =
+        "Check the free space and the speed of the disk that holds audit-log, and whether a client is flooding the node with requests that it denies."};
 inline constexpr ProblemKind kAuthenticationBypassed{
     .code = "authentication_bypassed",
     .meaning =
         "A node requires credentials from some clients, but other hosts can reach it without any.",
     .remedy = "Set require-auth and cluster-secret-file on every node."};
+inline constexpr ProblemKind kJoinMissing{
+    .code = "join_missing",
+    .meaning =
+        "A node of a cluster on several machines has no join list. If it lost its disk, it would create a second cluster and acknowledge writes there.",
+    .remedy = "Set join on this node to the addresses of the metadata nodes, and restart it."};
 inline constexpr ProblemKind kKafkaPortTaken{
     .code = "kafka_port_taken",
     .meaning = "A node does not accept Kafka clients, because its default port was in use.",
@@ -526,6 +571,14 @@ inline constexpr ProblemKind kBackupFailing{
     .code = "backup_failing",
     .meaning = "The latest backup has failed, or has been running for more than ten minutes.",
     .remedy = "Check that the object store responds to every node."};
+inline constexpr ProblemKind kBackupKept{
+    .code = "backup_kept",
+    .meaning =
+        "A topic has lost messages, as after an unclean election, and an earlier backup still has them. That backup does not expire, so the store also keeps its deleted messages.",
+    .remedy =
+        "Recover the messages with andyx-cli backup restore-topic and --backup. Then run andyx-cli problems accept with the id of this problem, which lets the backup expire.",
+    .is_error = true,
+    .is_loss = true};
 inline constexpr ProblemKind kObjectDamaged{
     .code = "object_damaged",
     .meaning = "An object in the object store is corrupt or missing.",
@@ -633,12 +686,21 @@ inline constexpr std::array kAll{&kNoController,
                                  &kPartitionerMismatch,
                                  &kMessageIdsForgotten,
                                  &kInvalidMessageTime,
+                                 &kMessageIdsIgnored,
+                                 &kDelayIgnored,
+                                 &kFilterLacksSchema,
+                                 &kOutputsDropped,
+                                 &kDeadLetterOriginMissing,
+                                 &kMessagesAtRisk,
+                                 &kAuditEventsLost,
                                  &kAuthenticationBypassed,
+                                 &kJoinMissing,
                                  &kKafkaPortTaken,
                                  &kMirrorGap,
                                  &kMirrorStopped,
                                  &kMirrorStalled,
                                  &kBackupFailing,
+                                 &kBackupKept,
                                  &kObjectDamaged,
                                  &kReaderStuck,
                                  &kSweepStalled,

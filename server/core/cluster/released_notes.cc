@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <utility>
 
 #include "server/core/cluster/cluster_problems.h"
@@ -32,11 +33,44 @@ Problem released_cluster_problem(const std::string& note) {
   return other;
 }
 
+// Returns the position that the problem had in the note of its node.
+std::ptrdiff_t position_in_note(const Problem& one) {
+  static constexpr std::array kOrder{
+      &problems::kNodeDrained,     &problems::kDrainBlocked,     &problems::kNodeNotReady,
+      &problems::kNodeDemoted,     &problems::kNodeLeftBehind,   &problems::kReplacementAwaited,
+      &problems::kNodeStopping,    &problems::kMetadataDiverged, &problems::kMetadataStopped,
+      &problems::kStorageStopped,  &problems::kNodeNote,         &problems::kDiskFailed,
+      &problems::kDiskFull,        &problems::kDiskSlow,         &problems::kDiskCorrupt,
+      &problems::kDiskDraining,    &problems::kDiskDrained,      &problems::kSortingBehind,
+      &problems::kLogsKept,        &problems::kMetadataKept,     &problems::kCopiesKept,
+      &problems::kReplicasOffline, &problems::kKeyIndexFailing,  &problems::kKeyIndexBuilding,
+      &problems::kDrainWaiting,    &problems::kReplicasDamaged};
+  return std::ranges::find(kOrder, one.code, &ProblemKind::code) - kOrder.begin();
+}
+
 }  // namespace
+
+std::optional<Problem> former_note(const Problem& one, const Problems& all) {
+  const std::string_view code = problem_kind(one.code).former_code;
+  if (code.empty()) return std::nullopt;
+  Problem note(problem_kind(code), one.summary);
+  note.is_error = one.is_error;
+  note.nodes = one.nodes;
+  if (code == problems::kClusterNote.code) note.subject = one.summary;
+  if (all.empty() || !is_problem_of_node(one)) return note;
+  Problems parts;
+  std::ranges::copy_if(all, std::back_inserter(parts), [&one](const Problem& other) {
+    return other.nodes == one.nodes && is_problem_of_node(other);
+  });
+  std::ranges::stable_sort(parts, {}, position_in_note);
+  note.summary = fmt::format("node {} {}", one.nodes.front(), note_of_node(parts));
+  return note;
+}
 
 Problem released_node_problem(NodeId node, std::string_view note) {
   Problem one(problems::kNodeNote, fmt::format("node {} {}", node, note));
   one.nodes = {node};
+  one.tenant = kOperatorsOnly;
   return one;
 }
 

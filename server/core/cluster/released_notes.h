@@ -1,7 +1,8 @@
-// Reads the notes that nodes before 0.7.0 send instead of problems. Their text no longer changes.
+// Converts between problems and the notes of versions before 0.7.0, whose text no longer changes.
 // Pure; any thread.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,5 +22,9 @@ Problem released_node_problem(NodeId node, std::string_view note);
 // Returns what a later controller would send as ClusterSummary::problems.
 Problems released_status_problems(const std::vector<std::string>& notes,
                                   const std::vector<ReleasedNodeNote>& nodes);
+
+// Returns the node_note or cluster_note that those versions listed instead of `one`, so that its
+// mutes still apply. A node had a single note, which also included its problems in `all`.
+std::optional<Problem> former_note(const Problem& one, const Problems& all = {});
 
 }  // namespace andyx::server

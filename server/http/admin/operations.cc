@@ -10,10 +10,12 @@
 #include "server/api/erasure.h"
 #include "server/api/node_overview.h"
 #include "server/api/operate.h"
+#include "server/api/own_problems.h"
 #include "server/api/upgrade.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/loop/core_loop.h"
+#include "server/encoding/tenant_status.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 
@@ -26,15 +28,21 @@ Response no_number(std::string_view what) {
 
 void cluster_status(Admitted<Action::kClusterStatus> admitted, Done<client::ClusterStatus> done) {
   const auto owed = std::make_shared<Done<client::ClusterStatus>>(std::move(done));
+  const bool is_whole = shows_node_details(admitted.session());
   look_at_cluster(
       std::move(admitted),
-      [owed](const NodeFrame& response) {
-        if (const auto* body = response.frame->body_as_ClusterStatusReply())
-          return (*owed)(client::cluster_status_of(*body));
+      [owed, is_whole](const NodeFrame& response) {
+        if (const auto* body = response.frame->body_as_ClusterStatusReply()) {
+          return (*owed)(is_whole ? client::cluster_status_of(*body)
+                                  : client_value(client::cluster_status_of,
+                                                 ForTenant<protocol::ClusterStatusReply>{*body}));
+        }
         (*owed)(fail(ErrorCode::kInternal, "the controller sent a response of an unexpected type"));
       },
-      [owed](const ClusterOverview& view) {
-        (*owed)(client_value(client::cluster_status_of, view));
+      [owed, is_whole](const ClusterOverview& view) {
+        (*owed)(is_whole
+                    ? client_value(client::cluster_status_of, view)
+                    : client_value(client::cluster_status_of, ForTenant<ClusterOverview>{view}));
       });
 }
 

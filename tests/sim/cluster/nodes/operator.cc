@@ -22,22 +22,15 @@ Status without_topic_info(const Result<client::TopicInfo>& result) {
   return result ? Status{} : std::unexpected(result.error());
 }
 
-// Returns whether a note only reports a loss, or what the run has left for an operator to decide.
-// The notes of a node share one code.
-bool awaits_operator(std::string summary) {
-  if (summary.contains(", but no backup after ")) return true;  // Older backups are lost.
-  constexpr std::pair<std::string_view, std::string_view> kBeginsAndEnds[] = {
-      {"deleted ", "shows deleted dead letters"},
-      {"has drained the disk", "--drain-disks"},
-      {"has no replicas on the disk", "the metadata does not list"},
-      {"keeps an earlier copy", "delete-copy"},
-      {"keeps the metadata from before a recovery", "which you can delete"},
-      {"nodes share one metadata voter", "if it fails"}};
-  for (const auto& [begin, end] : kBeginsAndEnds) {
-    const std::size_t from = summary.find(begin), to = summary.find(end, from);
-    if (to != std::string::npos) summary.erase(from, to + end.size() - from);
-  }
-  return summary.find_first_not_of("Node 0123456789;.") == std::string::npos;
+// Returns whether a problem only reports a loss, or what the run has left for an operator to
+// decide.
+bool awaits_operator(const client::ProblemInfo& problem) {
+  if (problem.summary.contains(", but no backup after ")) return true;  // Older backups are lost.
+  // A disk that still has replicas must finish its drain.
+  if (problem.code == "disk_draining") return problem.summary.contains("has no replicas");
+  constexpr std::string_view kCodes[] = {"retention_loss", "disk_drained", "copies_kept",
+                                         "metadata_kept", "single_voter"};
+  return std::ranges::count(kCodes, problem.code) > 0;
 }
 
 }  // namespace
@@ -85,10 +78,15 @@ void Operator::await_no_problems(bool has_backlogs, bool changes_partitioners) {
           kind.origin == server::ProblemOrigin::kSurvey && !problem.topic.empty();
       // It lasts for five minutes, and several workloads let locks expire.
       if (problem.code == "locks_expiring") continue;
+      // These last for an hour or more. Runs turn deduplication off, and replace the disks of
+      // mains.
+      if (problem.code == "message_ids_ignored" || problem.code == "messages_at_risk") continue;
+      // A single node that others have joined gets its list only when it restarts.
+      if (problem.code == "join_missing") continue;
       // It lasts for a day, and producers use the previous setting until they refresh their
       // metadata.
       if (changes_partitioners && problem.code == "partitioner_mismatch") continue;
-      if (!kind.is_loss && !(has_backlogs && is_backlog) && !awaits_operator(problem.summary))
+      if (!kind.is_loss && !(has_backlogs && is_backlog) && !awaits_operator(problem))
         return problem.id + ": " + problem.summary;
     }
     return {};
