@@ -28,10 +28,19 @@ def test_each_disk_is_shown_and_a_missing_one_has_a_remedy(own_server, tmp_path,
     server.start()
     expect(states).to_have_class(["state", "state down"])
     expect(page.locator(".key-figures .state")).to_have_class("state degraded")
-    expect(page.get_by_role("alert")).to_contain_text("andyx-cli cluster disk add 1")
+    problems = page.get_by_label("What needs attention").locator(".box")
+    expect(problems.filter(has_text="is offline")).to_contain_text(
+        "andyx-cli cluster disk add 1"
+    )
     expect_to_fit(page)
     page.get_by_role("link", name="Overview").click()
     page.locator(".box", has_text="is offline").get_by_role("link", name="Details").click()
+    expect(page.locator("h1")).to_contain_text("Node 1")
+
+    server.ask("PUT", "/clusters/nodes/1", {"draining": True})
+    expect(problems.filter(has_text="Node 1")).to_have_count(2)
+    page.get_by_role("link", name="Cluster", exact=True).click()
+    problems.filter(has_text="is drained").get_by_role("link", name="Details").click()
     expect(page.locator("h1")).to_contain_text("Node 1")
 
 

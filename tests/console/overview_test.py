@@ -28,6 +28,8 @@ def test_an_offline_node_is_one_problem(tmp_path, look):
         expect(banners(page)).to_contain_text("Node 3")
         expect(banners(page)).to_contain_text("Restart the node.")
         banners(page).get_by_role("link", name="Details").click()
+        expect(page.locator("h1")).to_contain_text("Node 3")
+        page.get_by_role("link", name="Cluster", exact=True).click()
         expect(
             page.get_by_role("row", name="offline").get_by_role("button")
         ).to_have_text("Drain")
@@ -122,10 +124,11 @@ def test_the_texts_of_problems_and_nodes_stay_text(server, look):
             }
             for i in range(7)
         ]
+        problems[-1] |= {"topic": None}
         route.fulfill(json=route.fetch().json() | {"problems": problems, "omitted": 0})
 
     def add_notes(route):
-        cluster = route.fetch().json() | {"notes": [MARKUP], "metadata_store": MARKUP}
+        cluster = route.fetch().json() | {"metadata_store": MARKUP}
         cluster["nodes"][0] |= {
             "host": MARKUP,
             "zone": MARKUP,
@@ -141,7 +144,7 @@ def test_the_texts_of_problems_and_nodes_stay_text(server, look):
     press(page, "Show more")
     expect(banners(page)).to_have_text([f"{MARKUP} Details{MARKUP}{MARKUP}"] * 7)
     page.get_by_role("link", name="Cluster", exact=True).click()
-    expect(page.get_by_role("main").get_by_text(MARKUP)).to_have_count(5)
+    expect(page.get_by_role("main").get_by_text(MARKUP)).to_have_count(7)
     page.unroute_all(behavior="ignoreErrors")
 
 

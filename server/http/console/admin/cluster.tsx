@@ -3,12 +3,13 @@ import { request } from "../shared/api";
 import { ErrorBox, PageHeading } from "../shared/boxes";
 import { Button } from "../shared/button";
 import { openDialog } from "../shared/dialog";
-import { bytes, count, counted, duration, sentence, subject } from "../shared/format";
+import { bytes, count, counted, duration, subject } from "../shared/format";
 import { useGet } from "../shared/polling";
 import { Link } from "../shared/router";
 import { type Column, Table } from "../shared/table";
 import { type ClusterNode, type ClusterStatus, rateText } from "./cluster_status";
 import { NodeActions, NodeState } from "./node_actions";
+import { NodeProblems } from "./problems";
 
 function toggleBalancing({ balancing_paused: paused }: ClusterStatus) {
   const action = paused ? "Resume" : "Pause";
@@ -81,13 +82,7 @@ export function Cluster() {
             {describeMoves(cluster)}
             Feature level: {cluster.feature_level}. Metadata store: {cluster.metadata_store || "unknown"}.
           </p>
-          {cluster.notes.length > 0 && (
-            <div className="box warn">
-              {cluster.notes.map((note) => (
-                <p key={note}>{sentence(note)}</p>
-              ))}
-            </div>
-          )}
+          <NodeProblems />
           <Table columns={columnsOf(cluster.nodes)} rows={cluster.nodes} rowKey={(node) => node.node_id} />
         </>
       )}

@@ -37,7 +37,6 @@ export interface ClusterStatus {
   remaining: { replicas: number; bytes: number; seconds: number | null };
   feature_level: number;
   metadata_store: string;
-  notes: string[];
   nodes: ClusterNode[];
 }
 

@@ -8,6 +8,7 @@ import { type Column, Table } from "../shared/table";
 import { Figures } from "../topics/figures";
 import { type ClusterNode, type ClusterStatus, rateText } from "./cluster_status";
 import { NodeActions, NodeState } from "./node_actions";
+import { NodeProblems } from "./problems";
 
 interface Disk {
   directory: string;
@@ -41,7 +42,20 @@ function DiskState({ disk }: { disk: Disk }) {
 
 const kColumns: Column<Disk>[] = [
   { title: "Directory", cell: (disk) => <span className="name">{disk.directory}</span> },
-  { title: "State", long: true, cell: (disk) => <DiskState disk={disk} /> },
+  {
+    title: "State",
+    long: true,
+    cell: (disk) => (
+      <>
+        <DiskState disk={disk} />
+        {disk.problem && (
+          <small className="detail">
+            {sentence(disk.problem)} {sentence(disk.remedy)}
+          </small>
+        )}
+      </>
+    ),
+  },
   { title: "Replicas", right: true, cell: (disk) => count(disk.replicas) },
   { title: "Used", right: true, cell: (disk) => (hasSizes(disk) ? bytes(disk.disk_bytes) : "–") },
   { title: "Free", right: true, cell: (disk) => (hasSizes(disk) ? bytes(disk.free_bytes) : "–") },
@@ -53,17 +67,9 @@ const kColumns: Column<Disk>[] = [
   },
 ];
 
-function Disks({ node: { node_id: id, note }, disks }: { node: ClusterNode; disks: Disk[] }) {
+function Disks({ node: { node_id: id }, disks }: { node: ClusterNode; disks: Disk[] }) {
   return (
     <>
-      {disks
-        .filter((disk) => disk.problem && !note.includes(disk.problem))
-        .map((disk) => (
-          <div key={disk.directory} className="box bad" role="alert">
-            <p>Problem: {sentence(disk.problem)}</p>
-            <p className="remedy">Remedy: {sentence(disk.remedy)}</p>
-          </div>
-        ))}
       <Table columns={kColumns} rows={disks} rowKey={(disk) => disk.directory} />
       <p className="about">
         Disks on the same file system each show their share of its free space. To add a disk, run{" "}
@@ -98,11 +104,7 @@ function Details({ node, unreachable }: { node: ClusterNode; unreachable?: Probl
           Out: rateText(node.out_rate),
         }}
       />
-      {node.note && (
-        <p className={status?.storage.some((disk) => disk.problem) ? "box bad" : "box warn"} role="alert">
-          {sentence(`Node ${node.node_id} ${node.note}`)}
-        </p>
-      )}
+      <NodeProblems node={node.node_id} />
       <SectionHeading title="Disks" />
       {node.alive && !unreachable && <ErrorBox problem={problem} />}
       {status && <Disks node={node} disks={status.storage} />}

@@ -1,14 +1,14 @@
-// The problems on the overview. The server reports each cause once, together with its effects.
+// The problems on the overview and on the pages of nodes. The server reports each cause once, together with its effects.
 import { useState } from "react";
 import { partsOf } from "../shared/api";
 import { Button } from "../shared/button";
 import { bytes, duration, subject } from "../shared/format";
+import { useGet } from "../shared/polling";
 import { hrefOf } from "../shared/router";
 import type { ClusterNode } from "./cluster_status";
 import { forecastFullDisk } from "./disk_forecast";
 
 const kInitiallyShown = 5;
-const kNodeCodes = ["node_note", "low_disk", "disk_forecast", "reclaim_stalled", "disk_move_stalled"];
 const kBackupCodes = [
   "backup_failing",
   "object_damaged",
@@ -59,23 +59,23 @@ export function withDiskForecasts(report: ProblemReport, nodes: ClusterNode[]): 
 }
 
 function detailsOf({ code, nodes, topic, subscription }: ClusterProblem): string {
-  if (kNodeCodes.includes(code)) return hrefOf(["cluster", ...nodes.slice(0, 1)]);
   if (kBackupCodes.includes(code)) return hrefOf(["backups"]);
   if (code === "open_transaction") return hrefOf(["transactions"]);
-  if (code === "partitioner_mismatch") return hrefOf(["topics"]);
-  if (!topic) return hrefOf(["cluster"]);
+  if (code === "partitioner_mismatch" && !topic) return hrefOf(["topics"]);
+  if (!topic) return hrefOf(["cluster", ...(nodes.length === 1 ? nodes : [])]);
   const parts = partsOf(topic);
   if (code === "dead_letters") return hrefOf(["dead-letters"], { match: parts.at(-1) });
   if (code.startsWith("mirror_")) return hrefOf(["topics", ...parts, "partitions"]);
   return hrefOf(subscription ? ["subscriptions", ...parts, subscription] : ["topics", ...parts]);
 }
 
-function Banner({ problem }: { problem: ClusterProblem }) {
+function Banner({ problem, page }: { problem: ClusterProblem; page?: string }) {
+  const details = detailsOf(problem);
   const alarming = problem.severity === "error" ? "box bad" : "box warn";
   return (
     <div className={problem.muted_until ? "box" : alarming}>
       <p>
-        <strong>{problem.summary}</strong> <a href={detailsOf(problem)}>Details</a>
+        <strong>{problem.summary}</strong> {details !== page && <a href={details}>Details</a>}
       </p>
       {problem.effects.length > 0 && (
         <ul>
@@ -116,6 +116,23 @@ export function Problems({ report: { problems, omitted } }: { report: ProblemRep
           )}
         </p>
       )}
+    </section>
+  );
+}
+
+// Shows the problems of one node, or those of the cluster and all its nodes.
+export function NodeProblems({ node }: { node?: number }) {
+  const { data } = useGet<ProblemReport>("/activities/problems");
+  const cluster = hrefOf(["cluster"]);
+  const shown = (data?.problems ?? []).filter((problem) =>
+    node === undefined ? detailsOf(problem).startsWith(cluster) : problem.nodes.includes(node),
+  );
+  if (shown.length === 0) return null;
+  return (
+    <section aria-label="What needs attention">
+      {shown.map((problem) => (
+        <Banner key={problem.id} problem={problem} page={node === undefined ? cluster : hrefOf(["cluster", node])} />
+      ))}
     </section>
   );
 }
