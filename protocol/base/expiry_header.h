@@ -24,6 +24,7 @@ struct InvalidTimes {
   std::uint32_t count = 0;
   std::string_view header;  // of the last one, like `fault`
   TimeFault fault = TimeFault::kMalformed;
+  std::int64_t ignored_due_ms = 0;  // the latest andyx-deliver-at of a native batch
 
   // `name` must be one of the constants above.
   void check(std::string_view name, std::string_view value) {

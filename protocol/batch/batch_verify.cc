@@ -12,6 +12,7 @@
 #include "protocol/batch/key_hash.h"
 #include "protocol/batch/record_decode.h"
 #include "protocol/batch/scratch_buffer.h"
+#include "protocol/text/numbers.h"
 
 namespace andyx::batch {
 namespace {
@@ -35,14 +36,19 @@ Result<ByteSpan> plain_body(ByteSpan batch, const Header& header, ScratchBuffer&
   return plain;
 }
 
-// The headers andyx-expires of a batch.
+// The headers andyx-expires and andyx-deliver-at of a batch.
 struct Expiries {
   bool exist = false;
   InvalidTimes invalid;
 
-  void add(std::string_view value) {
-    exist = true;
-    invalid.check(kExpiresHeader, value);
+  void add(std::string_view name, std::string_view value) {
+    if (name == kExpiresHeader) {
+      exist = true;
+      invalid.check(kExpiresHeader, value);
+    } else if (name == kDeliverAtHeader) {
+      invalid.ignored_due_ms =
+          std::max(invalid.ignored_due_ms, parse_number<std::int64_t>(value).value_or(0));
+    }
   }
 };
 
@@ -65,7 +71,7 @@ Fault check_records(const std::uint8_t* table, const Header& header, ByteSpan bo
     const char* const what = decode_record(body.data() + begin, body.data() + end, header, parts,
                                            [&](std::string_view name, std::string_view value) {
                                              header_bytes += name.size() + value.size();
-                                             if (name == kExpiresHeader) expiries.add(value);
+                                             expiries.add(name, value);
                                            });
     if (what != nullptr) return {what, ErrorCode::kBadBatch, i};
     if (parts.key.size() + header_bytes + parts.payload.size() > limits::kMaxMessageBytes) {

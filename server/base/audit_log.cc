@@ -34,7 +34,8 @@ Result<std::unique_ptr<AuditLog>> AuditLog::open(const std::string& path) {
   audit->log_->set_pattern(R"({"time":"%Y-%m-%dT%H:%M:%S.%fZ",%v})",
                            spdlog::pattern_time_type::utc);
   audit->log_->flush_on(spdlog::level::info);
-  audit->log_->set_error_handler([path](const std::string& why) {
+  audit->log_->set_error_handler([path, &failed = audit->failed_writes_](const std::string& why) {
+    ++failed;
     log::error("could not write to the audit log", {{"file", path}, {"message", why}});
   });
   return audit;
@@ -57,7 +58,7 @@ void AuditLog::tell(const AuditEvent& event) {
 }
 
 std::size_t AuditLog::take_lost() {
-  const std::size_t lost = writer_->overrun_counter();
+  const std::size_t lost = writer_->overrun_counter() + failed_writes_;
   return lost - std::exchange(lost_, lost);
 }
 

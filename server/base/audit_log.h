@@ -1,8 +1,9 @@
 // Who has done what, and who was not allowed to: a line of JSON for each, in a file that rotates.
-// Written by a thread of its own; what it does not keep up with is counted, and named in the log.
+// Written by a thread of its own; events that it cannot write in time, or at all, are counted.
 // Any thread.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -39,6 +40,7 @@ class AuditLog {
  private:
   AuditLog() = default;
 
+  std::atomic<std::size_t> failed_writes_{0};  // must outlive the writer
   std::shared_ptr<spdlog::details::thread_pool> writer_;
   std::shared_ptr<spdlog::logger> log_;
   std::size_t lost_ = 0;  // until the last time

@@ -29,10 +29,11 @@ Problems Incidents::list(const Image& image) {
   Problems listed;
   std::erase_if(entries_, [&](const auto& each) {
     const Incident& incident = each.second.incident;
-    const auto topic = image.find_topic(incident.topic);
+    const auto topic =
+        incident.topic == 0 ? std::make_shared<const Topic>() : image.find_topic(incident.topic);
     if (!topic || each.second.has_ended(now_us)) return true;
     if (std::optional<Problem> found = incident.describe(*topic, incident.count)) {
-      found->set_topic(*topic);
+      if (incident.topic != 0) found->set_topic(*topic);
       listed.push_back(std::move(*found));
     }
     return false;

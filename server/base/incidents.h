@@ -18,14 +18,14 @@
 namespace andyx::server {
 
 struct Incident {
-  static constexpr std::uint64_t kHourMs = 3'600'000;
+  static constexpr std::uint64_t kHourMs = 3'600'000, kDayMs = 24 * kHourMs;
 
   // Returns the problem, or nothing if it does not apply to the topic as it is now. `count` is the
   // sum of this kind's incidents. It runs under a lock, and on any thread.
   using Describe = std::function<std::optional<Problem>(const Topic& topic, std::uint64_t count)>;
 
   std::string_view code;  // of a ProblemKind, which outlives this
-  TopicId topic = 0;
+  TopicId topic = 0;      // 0: it concerns the node, and `describe` gets an empty topic
   std::uint64_t count = 1;
   std::uint64_t shown_for_ms = kHourMs;
   Describe describe;

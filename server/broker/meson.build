@@ -76,6 +76,7 @@ broker_sources = files(
   'loop/allowance.cc',
   'loop/core_loop.cc',
   'loop/deferred_opens.cc',
+  'loop/dropped.cc',
   'loop/filter_queue.cc',
   'loop/ignored_configs.cc',
   'loop/watched_work.cc',

@@ -8,6 +8,7 @@
 #include "server/broker/disks/storage_format.h"
 #include "server/broker/group/group_coordinators.h"
 #include "server/broker/group/group_positions.h"
+#include "server/broker/loop/dropped.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/replica/partition.h"
@@ -118,10 +119,7 @@ void BrokerLoop::every_second() {
   if (index_ == 0) log::catch_up();
   if (index_ == 0 && node_.audit) {
     if (const std::size_t lost = node_.audit->take_lost(); lost > 0)
-      log::warn(
-          "audit events were dropped because they arrived faster than they could "
-          "be written",
-          {{"lines", lost}});
+      report_lost_audit_events(node_, lost);
   }
   watch_clock();
   load_.sample();

@@ -1,5 +1,7 @@
 #include "server/broker/log/discard_watch.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -8,6 +10,8 @@
 #include "server/base/log.h"
 #include "server/broker/log/partition_log.h"
 #include "server/broker/loop/replication_control.h"
+#include "server/core/cluster/problem_kinds.h"
+#include "server/core/metadata/acks_main.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
@@ -109,6 +113,53 @@ Status DiscardWatch::check(Acknowledged ack) {
       ErrorCode::kAcknowledgedLost,
       partition_.describe() + ": a failover discarded offsets " + offsets_of(range) +
           "; the messages that were acknowledged to this producer with these offsets are lost, and this batch was not stored");
+}
+
+void DiscardWatch::note_acks_main() {
+  constexpr std::uint64_t kCheckEveryMs = 10'000;
+  CoreLoop& loop = partition_.loop();
+  const std::uint64_t now_ms = loop.net_loop().now_ms();
+  if (now_ms < next_note_ms_ || !partition_.replicated()) return;
+  next_note_ms_ = now_ms + kCheckEveryMs;
+  if (loop.node().replication != nullptr &&
+      loop.image().feature_level >= FeatureLevel::kVersion070 &&
+      is_acks_main_note_due(partition_.topic(), net::wall_time_us()))
+    loop.node().replication->report_acks_main(partition_.topic_id());
+}
+
+void DiscardWatch::follow_main(NodeId main) {
+  if (main == 0) return;
+  const NodeId former = std::exchange(last_main_, main);
+  Node& node = partition_.loop().node();
+  if (main == former || main != node.config.node_id) return;
+  // A node that is online lets its successor copy the end of its log, or reports the loss itself.
+  const auto failed = partition_.loop().image().find_node(former);
+  const Topic& topic = partition_.topic();
+  if (!failed || failed->alive || !has_recent_acks_main(topic, net::wall_time_us()) ||
+      static_cast<protocol::Acks>(topic.effective.min_acks) == protocol::Acks::quorum)
+    return;
+  auto describe = [&node, former, disk = failed->disk_id, index = partition_.index(),
+                   has_returned = false](const Topic& affected,
+                                         std::uint64_t) mutable -> std::optional<Problem> {
+    const auto image = node.controller->image();
+    const auto now = image->find_node(former);
+    const PartitionRecord* const record = image->find_partition(affected.id, index);
+    has_returned =
+        has_returned || (now && now->alive && now->disk_id == disk && record != nullptr &&
+                         std::ranges::count(record->in_sync, former) > 0);
+    if (has_returned) return std::nullopt;
+    Problem found{
+        problems::kMessagesAtRisk,
+        fmt::format(
+            "topic {} may have lost its last messages with acks main when node {} failed as its main",
+            affected.name.path(), former)};
+    found.nodes = {former};
+    return found;
+  };
+  node.incidents.add({.code = problems::kMessagesAtRisk.code,
+                      .topic = topic.id,
+                      .shown_for_ms = Incident::kDayMs,
+                      .describe = describe});
 }
 
 void DiscardWatch::report(DiscardedRange range, const char* remedy) {

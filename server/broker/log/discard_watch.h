@@ -3,7 +3,8 @@
 // Only two parties know which messages were acknowledged before they were replicated. The former
 // main finds the loss when it returns and truncates its log. A producer finds it when the new main
 // does not hold its newest acknowledgement. Either way the loss is logged and recorded in the
-// metadata, from where every node reports it.
+// metadata, from where every node reports it. Until the former main is back, its successor reports
+// a possible loss.
 //
 // Thread: the partition's loop. A member of PartitionLog.
 #pragma once
@@ -50,6 +51,10 @@ class DiscardWatch {
   // As the main, returns kAcknowledgedLost and reports the loss if the log does not hold what a
   // former main acknowledged to a producer.
   Status check(Acknowledged ack);
+  // As the main, keeps the topic's record of acks `main` up to date. Call it for each such batch.
+  void note_acks_main();
+  // Reports a possible loss if this replica replaces a main that has failed. `main` can be 0.
+  void follow_main(NodeId main);
 
  private:
   [[nodiscard]] storage::StatePut row_for(Acknowledged ack) const;
@@ -63,6 +68,8 @@ class DiscardWatch {
   bool row_ahead_ = false;      // the row may include batches that were not acknowledged
   DiscardedRanges unrecorded_;  // repeated until the metadata has them
   std::shared_ptr<bool> retrying_;
+  std::uint64_t next_note_ms_ = 0;
+  NodeId last_main_ = 0;
 };
 
 }  // namespace andyx::server

@@ -10,6 +10,7 @@
 #include "server/broker/log/partition_log.h"
 #include "server/broker/log/producer_fence.h"
 #include "server/broker/loop/across_loops.h"
+#include "server/broker/loop/dropped.h"
 #include "server/core/base/output_producer.h"
 #include "server/core/base/redrive_producer.h"
 #include "server/core/batch/gaps_and_markers.h"
@@ -160,6 +161,9 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
   waiter.survives_move =
       (header.is_kafka() || header.producer_id == 0) && produced->repeated.empty();
   const bool append_it = !produced->duplicate && produced->repeated.empty();
+  if ((header.flags & batch::kFlagMessageIds) != 0 && append_it && !core_.dedup().on())
+    report_ignored_ids(partition_.loop().node(), partition_.topic_id(), header.count);
+  if (acks == protocol::Acks::main) partition_.discards().note_acks_main();
   const std::uint64_t token = wait_for(std::move(waiter), append_it);
   if (append_it) partition_.append(*produced, header, std::move(batch), acks, token);
 }

@@ -34,7 +34,7 @@ void report_mismatch(Node& node, const Topic& topic, batch::Partitioner used) {
   };
   const bool is_new = node.incidents.add({.code = problems::kPartitionerMismatch.code,
                                           .topic = topic.id,
-                                          .shown_for_ms = 24 * Incident::kHourMs,
+                                          .shown_for_ms = Incident::kDayMs,
                                           .describe = describe});
   if (!is_new || topic.effective.compaction.enabled()) return;
   const Problem found = describe_mismatch(topic, used);

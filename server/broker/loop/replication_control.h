@@ -28,6 +28,7 @@ class ReplicationControl {
   virtual void report_discarded(TopicId topic, std::uint32_t index, DiscardedRange range) = 0;
   // Records that the topic has outputs. This may be lost too.
   virtual void report_outputs(TopicId /*topic*/) {}
+  virtual void report_acks_main(TopicId /*topic*/) {}  // likewise
   // For the next heartbeat: this node cannot pull the partition from its main, or can again.
   virtual void pulls_failing(PartitionId partition, bool failing) = 0;
   // The same: this node's copy of it has damage that is not repaired, or has no more.

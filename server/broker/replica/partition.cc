@@ -458,6 +458,7 @@ void Partition::adopt(const ReplicationRecord& record) {
   const bool has_changed = record.version != record_.version;
   if (record.main_epoch != record_.main_epoch) redirected_to_.clear();
   record_ = record;
+  discards_.follow_main(record.main);
   if (has_stranded_consumers()) watch();
   if (role_ == Role::kReplica && has_changed) reader_.fail_parked(not_main());
   if (knows_this_start()) sole_copy_.update(!replicated(), loss_end_of(*this), shared_from_this());

@@ -90,6 +90,10 @@ void NodeReplication::report_outputs(TopicId topic) {
   controller_.propose(NoteOutputsCommand{topic}, [](const Status&) {});
 }
 
+void NodeReplication::report_acks_main(TopicId topic) {
+  controller_.propose(NoteAcksMainCommand{topic}, [](const Status&) {});
+}
+
 void NodeReplication::pulls_failing(PartitionId partition, bool failing) {
   note(failing_, partition, failing);
 }

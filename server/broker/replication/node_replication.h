@@ -31,6 +31,7 @@ class NodeReplication final : public ReplicationControl {
                  const ComparisonVerdict& verdict) override;
   void report_discarded(TopicId topic, std::uint32_t index, DiscardedRange range) override;
   void report_outputs(TopicId topic) override;
+  void report_acks_main(TopicId topic) override;
   void pulls_failing(PartitionId partition, bool failing) override;
   void copy_damaged(PartitionId partition, bool damaged) override;
   void index_state_changed(PartitionId partition, IndexState state) override;

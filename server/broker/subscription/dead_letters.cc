@@ -10,6 +10,7 @@
 #include "protocol/batch/batch_builder.h"
 #include "server/base/log.h"
 #include "server/broker/calls/follow.h"
+#include "server/broker/loop/dropped.h"
 #include "server/broker/subscription/internal_producer.h"
 #include "server/broker/subscription/subscribed_log.h"
 #include "server/core/cluster/problem_kinds.h"
@@ -174,6 +175,8 @@ Result<SharedBytes> DeadLetters::make_letter(const SubscriptionCore::DeadLetter&
   if (!added) {  // at the limits of a message: without the origin
     std::erase_if(record.headers, [](const auto& each) { return each.name == kExpiresHeader; });
     input.headers = record.headers;
+    report_letter_without_origin(partition_.loop().node(), partition_.topic_id(), name_,
+                                 partition_.index(), letter.offset);
     added = builder.add(input);
   }
   if (!added) return std::unexpected(added.error());

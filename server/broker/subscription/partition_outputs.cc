@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/base/log.h"
+#include "server/broker/loop/dropped.h"
 #include "server/broker/loop/replication_control.h"
 #include "server/broker/memory/waiting_memory.h"
 #include "server/broker/subscription/internal_producer.h"
@@ -151,10 +152,12 @@ void PartitionOutputs::sent(const OutputTarget& target, const Status& stored) {
       if (dropped.contains({waiter.subscription, waiter.offset})) *waiter.is_dropped = true;
   }
   const std::uint64_t messages = core_.run_ended(target);
-  if (!stored)
+  if (!stored) {
     log::warn(
         "dropping outputs, because their topic was deleted",
         {{"partition", partition_.describe()}, {"topic_id", target.topic}, {"messages", messages}});
+    report_dropped_outputs(loop.node(), partition_.topic_id(), messages);
+  }
   partition_.cursor_log().write_soon();
   trim_later();
   send();

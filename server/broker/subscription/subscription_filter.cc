@@ -2,6 +2,7 @@
 // its rejected messages immediately before it takes the others.
 #include <cassert>
 
+#include "server/broker/loop/dropped.h"
 #include "server/broker/schemas/loop_schemas.h"
 #include "server/broker/subscription/subscribed_log.h"
 #include "server/broker/subscription/subscription.h"
@@ -138,7 +139,8 @@ bool Subscription::await_evaluation(const SubscriptionCore::Want& want, const Sh
     if (const auto filtering = same.lock()) {
       if (!result->covers(want.from) && std::exchange(filtering->has_ended_early, true))
         return await_schema(want);
-      const std::size_t bytes = result->rejected.capacity() * sizeof(OffsetRange);
+      const std::size_t bytes =
+          (result->rejected.capacity() + result->without_schema.capacity()) * sizeof(OffsetRange);
       filtering->lanes[want.redelivery] = {
           std::move(*result), partition_.loop().node().memory.charge(MemoryKind::kReads, bytes)};
     }
@@ -227,8 +229,14 @@ void Subscription::leave_out_rejected(const SubscriptionCore::Want& want,
   batch.limit = std::min(batch.limit, expired_.end);
   batch.limit = std::min({batch.limit, lane.result.end, core_.filter_out(want, batch, rejected)});
   if (rejected.size() == max_ranges) batch.limit = std::min(batch.limit, rejected.back().last + 1);
-  partition_.loop().topic_counters().of(partition_.topic_id(), record_->id).filtered +=
-      core_.filtered() - before;
+  const std::uint64_t filtered = core_.filtered() - before;
+  partition_.loop().topic_counters().of(partition_.topic_id(), record_->id).filtered += filtered;
+  // Some of these offsets may have been settled before.
+  const std::uint64_t undecoded =
+      std::min(filtered, lane.result.count_without_schema(want.from, batch.limit));
+  if (undecoded > 0)
+    report_skipped_without_schema(partition_.loop().node(), partition_.topic_id(), record_->name,
+                                  undecoded);
 }
 
 }  // namespace andyx::server

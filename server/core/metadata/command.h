@@ -544,6 +544,13 @@ struct NoteOutputsCommand {
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
+// Records the time at which a producer of the topic has used acks `main`.
+struct NoteAcksMainCommand {
+  TopicId topic_id = 0;
+  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
 struct JudgeNodeCommand {
   NodeId node_id = 0;
   std::uint64_t incarnation = 0;
@@ -600,7 +607,7 @@ struct Command
             SetClientQuotasCommand, LoseReplicaCommand, ChangePartitionsCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
             ConfigureSubjectCommand, SalvageTopicCommand, MuteProblemsCommand, NoteOutputsCommand,
-            JudgeNodeCommand, DemoteNodeCommand> {
+            JudgeNodeCommand, DemoteNodeCommand, NoteAcksMainCommand> {
   using OneOf::OneOf;
 };
 
@@ -621,7 +628,7 @@ struct Wish
             ConfigureClusterCommand, SetClientQuotasCommand, LoseReplicaCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
             ConfigureSubjectCommand, CatchUpProposal, SalvageTopicCommand, MuteProblemsCommand,
-            NoteOutputsCommand, JudgeNodeCommand, DemoteNodeCommand> {
+            NoteOutputsCommand, JudgeNodeCommand, DemoteNodeCommand, NoteAcksMainCommand> {
   using OneOf::OneOf;
 };
 

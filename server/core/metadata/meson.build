@@ -1,5 +1,6 @@
 # The image and what changes it: pure.
 metadata_core_sources = files(
+  'acks_main.cc',
   'acl.cc',
   'apply.cc',
   'apply_acl.cc',
@@ -25,6 +26,7 @@ metadata_core_sources = files(
   'command.cc',
   'problem_mutes.cc',
   'content_hash.cc',
+  'dead_letter_source.cc',
   'deleted_topics.cc',
   'discarded.cc',
   'name_owners.cc',

@@ -19,6 +19,13 @@ struct FilteredRecord {
   std::vector<batch::RecordHeader> headers;
 };
 
+void append_offset(std::vector<OffsetRange>& ranges, Offset offset) {
+  if (!ranges.empty() && ranges.back().last + 1 == offset)
+    ranges.back().last = offset;
+  else
+    ranges.push_back({offset, offset});
+}
+
 // Returns the offset at which the decoder has ended the evaluation, if it has.
 Result<std::optional<Offset>> filter_piece(tools::MessageFilter& filter, const SharedBytes& piece,
                                            OffsetRange wanted, const FilterDecoder& decode,
@@ -51,11 +58,11 @@ Result<std::optional<Offset>> filter_piece(tools::MessageFilter& filter, const S
       if (!payload) return offset;
       ++result.candidates;
       if (filter.matches(record, *payload, *key)) continue;
+      if (framing && !payload->json && !payload->is_unknown &&
+          filter.matches(record, {.is_unknown = true}, *key))
+        append_offset(result.without_schema, offset);
     }
-    if (!result.rejected.empty() && result.rejected.back().last + 1 == offset)
-      result.rejected.back().last = offset;
-    else
-      result.rejected.push_back({offset, offset});
+    append_offset(result.rejected, offset);
   }
   return {};
 }
@@ -66,6 +73,14 @@ std::span<const OffsetRange> FilterResult::rejected_from(Offset offset, std::siz
   const std::span rest(std::ranges::lower_bound(rejected, offset, {}, &OffsetRange::last),
                        rejected.end());
   return rest.first(std::min(rest.size(), count));
+}
+
+std::uint64_t FilterResult::count_without_schema(Offset from, Offset to) const {
+  std::uint64_t count = 0;
+  for (auto range = std::ranges::lower_bound(without_schema, from, {}, &OffsetRange::last);
+       from < to && range != without_schema.end() && range->first < to; ++range)
+    count += std::min(range->last + 1, to) - std::max(range->first, from);
+  return count;
 }
 
 Result<FilterResult> apply_filter(tools::MessageFilter& filter,

@@ -21,11 +21,15 @@ Result<tools::MessageFilter> compile_filter(const DeliveryFilter& filter);
 struct FilterResult {
   Offset first = 0, end = 0;
   std::vector<OffsetRange> rejected{};  // in ascending order
+  // The rejected messages that could have matched if the schema of their payload were known.
+  std::vector<OffsetRange> without_schema{};
   std::size_t candidates = 0;  // the messages that a search of their batch has not ruled out
 
   bool covers(Offset offset) const { return first <= offset && offset < end; }
   // Returns up to `count` of the rejected ranges that end at or after `offset`.
   std::span<const OffsetRange> rejected_from(Offset offset, std::size_t count) const;
+  // Counts the offsets of `without_schema` from `from` up to but not including `to`.
+  std::uint64_t count_without_schema(Offset from, Offset to) const;
 };
 
 // Decodes a part that names a schema, or returns nothing to end the evaluation before its message.
