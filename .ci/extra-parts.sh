@@ -12,6 +12,7 @@ part_released_system() {
 
 part_soak() {
   ANDYX_BUILD_DIR=$build step soak timeout 600 tools/soak --short
+  ANDYX_BUILD_DIR=$build step soak-ordinary timeout 900 tools/soak --short --ordinary
 }
 
 part_engines() {

@@ -20,6 +20,7 @@ from pathlib import Path
 from harness.seeds import seed
 
 from soak.chart import draw
+from soak.ordinary import live_ordinarily
 from soak.tenants import CheckedTenant, NoisyTenant
 from support.aging import DAY_S, Clock, add_noisy_listener, metrics, process_counter
 from support.nodes import Cluster, Node
@@ -96,15 +97,21 @@ def live(directory: Path, cluster: Cluster, *, is_short: bool) -> dict[str, dict
 def main() -> int:
     parser = argparse.ArgumentParser("tools/soak", description=__doc__)
     parser.add_argument("--short", action="store_true", help="run four months, and check the results but not growth")
+    parser.add_argument("--ordinary", action="store_true", help="run ten ordinary applications instead, which must raise no alert")
     parser.add_argument("--dir", type=Path, default=BUILD / "soak", help="for the data, soak.json and soak.svg")
     arguments = parser.parse_args()
     arguments.dir.mkdir(parents=True, exist_ok=True)
     directory = Path(tempfile.mkdtemp(dir=arguments.dir))
     print(f"the data and the logs are in {directory}, which is kept after a failure", flush=True)
-    cluster = Cluster(directory, ["--memory-limit", "128MB"])
+    cluster = Cluster(directory, [] if arguments.ordinary else ["--memory-limit", "128MB"])
     with contextlib.ExitStack() as stack:
         for node in cluster:
             stack.callback(node.close)
+        if arguments.ordinary:
+            live_ordinarily(directory, cluster, STEADY_MONTH + 1 if arguments.short else LAST_MONTH)
+            stack.close()
+            shutil.rmtree(directory)
+            return 0
         figures = live(directory, cluster, is_short=arguments.short)
     limits = {name: MAX_GROWTH * months[STEADY_MONTH] for name, months in figures.items()}
     (arguments.dir / "soak.json").write_text(json.dumps(figures, indent=2))
