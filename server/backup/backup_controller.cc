@@ -23,6 +23,20 @@
 namespace andyx::server {
 namespace {
 
+// The name of a backup is fixed when it is written, but a chunk can be lost later, and be put back.
+// Every backup from the one that wrote a chunk to the last that needs it has that chunk.
+void mark_incomplete_backups(std::vector<BackupName>& backups,
+                             const std::vector<DamagedObject>& damaged) {
+  for (const DamagedObject& object : damaged) {
+    if (object.kind != ObjectKind::kChunk || object.awaits_repair()) continue;
+    for (BackupName& name : backups) {
+      const BackupId id = name.id.backup;
+      if (id >= object.chunk.last.backup && (object.last_backup == 0 || id <= object.last_backup))
+        name.consistent = false;
+    }
+  }
+}
+
 std::unexpected<Error> not_leading_backups() {
   return fail(ErrorCode::kNoController,
               "the controller is changing, or has not yet read the object store",
@@ -102,8 +116,9 @@ void BackupController::handle(const BackupRequest& request, Done<BackupResponse>
   if (request.step == BackupStep::kRestoreTopic || request.step == BackupStep::kList) {
     node_.remote->readers.submit([this, request, done = std::move(done)]() mutable {
       if (request.step == BackupStep::kRestoreTopic) return done(restore_topic(request));
-      const auto backups = list_backups(store_);
+      auto backups = list_backups(store_);
       if (!backups) return done(std::unexpected(backups.error()));
+      mark_incomplete_backups(*backups, verifier_.record().damaged);
       done(BackupResponse{.state = {.backups = *backups}});
     });
     return;
@@ -180,7 +195,7 @@ void BackupController::end_term() {
   term_.reset();
   upkeep_owner_ = 0;
   verifier_.reset({});
-  sweeper_.reset({});
+  sweeper_.reset({}, {});
 }
 
 net::Instant BackupController::attempt(bool is_urgent, bool takes_over) {
@@ -229,8 +244,10 @@ Result<BackupId> BackupController::back_up(bool is_urgent, bool takes_over) {
   const bool has_new_image = round.image().position != term_->unchanged_at;
   if (has_new_image) next.manifest.image = next.name.id;
   sweeper_.note_dependencies(request.backup, round.image());
+  for (const auto& [topic, messages] : round.lost_messages())
+    sweeper_.keep({previous->name.id.backup, topic, messages});
   StoreUpkeep& upkeep = next.manifest.upkeep;
-  upkeep = {upkeep_owner_, sweeper_.record(), verifier_.record()};
+  upkeep = {upkeep_owner_, sweeper_.record(), verifier_.record(), sweeper_.kept()};
   const Status is_intact = repair.check(next, upkeep.verification.damaged);
   const Status consistency = round.consistency() ? is_intact : round.consistency();
   next.name.image = next.manifest.image.backup;
@@ -309,7 +326,7 @@ void BackupController::resume_upkeep(StoreUpkeep upkeep, std::uint64_t owner) {
     for (DamagedObject& object : upkeep.verification.damaged) object.is_lost = false;
   }
   upkeep_owner_ = owner;
-  sweeper_.reset(std::move(upkeep.retention));
+  sweeper_.reset(std::move(upkeep.retention), std::move(upkeep.kept));
   verifier_.reset(std::move(upkeep.verification));
 }
 

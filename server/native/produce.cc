@@ -2,6 +2,7 @@
 #include "protocol/batch/expiry_mark.h"
 #include "server/api/append.h"
 #include "server/api/named_producers.h"
+#include "server/broker/loop/dropped.h"
 #include "server/broker/loop/invalid_times.h"
 #include "server/broker/session/session.h"
 #include "server/core/partition/producer_table.h"
@@ -32,6 +33,7 @@ void refuse(Reply reply, const AppendRefusal& refusal) {
     std::vector<protocol::DuplicateRecord> duplicates;
     for (const RepeatedMessage& message : refusal.repeated)
       duplicates.emplace_back(message.offset, message.index);
+    for (const std::uint32_t index : refusal.invalid) duplicates.emplace_back(kNoOffset, index);
     flatbuffers::Offset<protocol::ConditionFailure> condition;
     if (const auto& failed = refusal.condition) {
       condition = protocol::CreateConditionFailure(
@@ -81,6 +83,10 @@ void handle(Admitted<Action::kProduce> admitted, const protocol::Produce& body, 
   }
   if (invalid_times.count > 0)
     report_invalid_times(admitted.session().loop(), body.topic_id(), invalid_times);
+  // A copy of a delayed Kafka record has a time in the past, or a delivery time as well.
+  if (invalid_times.ignored_due_ms != 0 && (header->flags & batch::kFlagDeliverAt) == 0 &&
+      invalid_times.ignored_due_ms > net::wall_time_us() / 1'000)
+    report_ignored_delay(admitted.session().loop().node(), body.topic_id());
   AppendRequest request{.partition = body.partition(),
                         .epoch = body.main_epoch(),
                         .acks = body.acks(),

@@ -284,6 +284,7 @@ def test_a_lost_tiered_chunk_is_reported_everywhere(start_node: Callable[..., No
 
     # The other messages can still be restored, and the next controller knows of the damage.
     assert chunk.name in node.try_cli("backup", "create").stderr
+    assert not any(each["consistent"] for each in node.cli_json("backup", "list")["backups"][-2:])
     node.options += VERIFY_OFTEN
     node.restart()
     wait_for(lambda: "cannot be uploaded again" in problem(node), "the report")
@@ -291,6 +292,7 @@ def test_a_lost_tiered_chunk_is_reported_everywhere(start_node: Callable[..., No
     chunk.write_bytes(content)
     wait_for(lambda: not problem(node), "the end of the problem")
     await_cleared(node, "object_damaged", "reader_stuck")
+    assert node.cli_json("backup", "list")["backups"][-1]["consistent"]
     assert read(node, "t") == values
 
 
