@@ -138,6 +138,11 @@ class PolicyResolver {
       if (!value) break;
       nearest.reset();
     }
+    const auto of_cluster = changes.find("*");
+    if (of_cluster != changes.end() &&
+        (!nearest || nearest->origin.empty() || nearest->origin == "*")) {
+      if (const auto value = new_setting(of_cluster->second, key)) return *value;
+    }
     return nearest ? nearest->value : "";
   }
 
@@ -316,13 +321,19 @@ bool uncovers_stricter_value(const PolicyChange& change, const ShortenedLifetime
 
 Result<Losses> losses_of_topic(client::Admin admin, const std::string& path,
                                const PolicyChanges& changes,
-                               const std::function<bool()>& protects_policies) {
+                               const std::function<std::uint32_t()>& feature_level) {
   using enum Loss::Effect;
+  constexpr std::uint32_t kProtectingLevel = 4, kRestartingLevel = 5;
   PolicyResolver resolver(admin, path);
   const auto before = resolver.policy_after({});
   ANDYX_TRY(before);
   auto after = resolver.policy_after(changes);
   ANDYX_TRY(after);
+  // The server restarts the retention of a protected topic that becomes writable.
+  if (after->is_protected == "true" && before->read_only == "true" && after->read_only != "true" &&
+      before->start_ms() == after->start_ms() && feature_level() >= kRestartingLevel)
+    after->retention_start =
+        std::to_string(std::max(after->start_ms(), net::wall_time_us() / 1'000));
   const bool is_shorter = shortened_by(*before, *after).any();
   const bool moves_keys = before->partitioner != after->partitioner;
   Losses losses;
@@ -336,7 +347,7 @@ Result<Losses> losses_of_topic(client::Admin admin, const std::string& path,
     add(kMovesKeys,
         stranded_messages(admin, *topic, after->compacts(), after->key_index == "true"));
   if (is_shorter && before->is_protected == "true" && after->is_protected == "true" &&
-      protects_policies()) {
+      feature_level() >= kProtectingLevel) {
     const auto [first, last] = changes.equal_range(path);
     auto without_scopes = resolver.policy_after(PolicyChanges(first, last));
     ANDYX_TRY(without_scopes);
@@ -419,19 +430,18 @@ Losses find_losses(const client::Admin& admin, const PolicyChanges& changes,
   }
   std::mutex mutex;  // guards `losses` and `feature_level`
   std::optional<std::uint32_t> feature_level;
-  const auto protects_policies = [&] {
-    constexpr std::uint32_t kProtectingLevel = 4;
+  const auto read_feature_level = [&] {
     const std::lock_guard lock(mutex);
     if (!feature_level) {
       const auto status = cluster.cluster_status();
       feature_level = status ? status->feature_level : 0;
     }
-    return *feature_level >= kProtectingLevel;
+    return *feature_level;
   };
   const std::vector checks(affected.begin(), affected.end());
   const Status checked = for_each(checks.size(), [&](std::size_t index) -> Status {
     const auto& [topic, name] = checks[index];
-    const auto found = name.empty() ? losses_of_topic(admin, topic, changes, protects_policies)
+    const auto found = name.empty() ? losses_of_topic(admin, topic, changes, read_feature_level)
                                     : losses_by_max_age(admin, topic, name,
                                                         changes.at(topic).max_ages_ms.at(name));
     const std::lock_guard lock(mutex);

@@ -103,6 +103,11 @@ Result<LevelDescription> describe(const CoreLoop& here, const LevelPath& path) {
   if (path == cluster_scope()) {
     LevelDescription cluster{.path = path};
     cluster.retention = default_retention(image);
+    const auto& values = cluster_settings(image).values;
+    if (const auto found = values.find(setting::kReadOnly); found != values.end())
+      cluster.settings.push_back({setting::kReadOnly, found->second, path.path});
+    else
+      cluster.settings.push_back({setting::kReadOnly, "false", {}});
     return cluster;
   }
   const Status there = check_exists(image, path);
@@ -164,21 +169,36 @@ StatusDone then_describe(CoreLoop& here, const LevelPath& path, Done<LevelDescri
       });
 }
 
-Result<LevelDescription> describe(const Admission& admitted) {
-  const auto path = LevelPath::parse(admitted.resource().path);
-  if (!path) return std::unexpected(path.error());
-  return describe(admitted.loop(), *path);
-}
-
-// Unlike settings, a retention policy can also belong to the cluster.
-Result<LevelPath> retention_path(const Admission& admitted) {
+// Unlike LevelPath::parse(), this also accepts the cluster.
+Result<LevelPath> policy_path(const Admission& admitted) {
   const std::string_view path = admitted.resource().path;
   return path == kClusterPath ? cluster_scope() : LevelPath::parse(path);
 }
 
+Result<LevelDescription> describe(const Admission& admitted) {
+  const auto path = policy_path(admitted);
+  if (!path) return std::unexpected(path.error());
+  return describe(admitted.loop(), *path);
+}
+
+void change_cluster_settings(CoreLoop& here, const Settings& settings,
+                             Done<LevelDescription> done) {
+  ANDYX_TRY_DONE(done, require_feature_level(here.image(), FeatureLevel::kVersion070,
+                                             "a setting of the cluster"));
+  ConfigureClusterCommand command;
+  for (const auto& [key, value] : settings) {
+    if (key != setting::kReadOnly)
+      return done(fail(ErrorCode::kBadArgument, "the cluster has no setting " + quoted(key),
+                       "Only read-only can be set on the cluster. Set the others on a tenant."));
+    command.config.settings.emplace_back(key, value);
+  }
+  here.node().controller->propose(std::move(command),
+                                  then_describe(here, cluster_scope(), std::move(done), settings));
+}
+
 void set_retention(const Admission& admitted, std::optional<RetentionPolicy> policy,
                    Done<LevelDescription> done) {
-  const auto path = retention_path(admitted);
+  const auto path = policy_path(admitted);
   if (!path) return done(std::unexpected(path.error()));
   CoreLoop& here = admitted.loop();
   with_level(here, *path, then_describe(here, *path, std::move(done)),
@@ -213,9 +233,7 @@ Result<LevelDescription> show_settings(Admitted<Action::kSettingsShow> admitted)
 }
 
 Result<LevelDescription> show_retention(Admitted<Action::kRetentionShow> admitted) {
-  const auto path = retention_path(admitted);
-  if (!path) return std::unexpected(path.error());
-  return describe(admitted.loop(), *path);
+  return describe(admitted);
 }
 
 Result<std::vector<LevelDescription>> list_levels(Admitted<Action::kLevelList> admitted,
@@ -284,10 +302,11 @@ void activate_tenant(Admitted<Action::kTenantActivate> admitted, bool active, St
 }
 
 void change_settings(Admitted<Action::kSettingsSet> admitted, Done<LevelDescription> done) {
-  const auto path = LevelPath::parse(admitted.resource().path);
+  const auto path = policy_path(admitted);
   if (!path) return done(std::unexpected(path.error()));
   CoreLoop& here = admitted.loop();
   const Settings& settings = admitted.resource().settings;
+  if (*path == cluster_scope()) return change_cluster_settings(here, settings, std::move(done));
   for (const auto& [key, value] : settings) {
     if (auto good = check_here(here.node(), key, value); !good)
       return done(std::unexpected(good.error()));

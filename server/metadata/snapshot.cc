@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common_generated.h"
+#include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/aligned.h"
 #include "server/core/metadata/cluster_scope.h"
@@ -385,6 +386,7 @@ bool read_producers(const wire::TopicSnapshot& from, Topic& topic) {
 
 bool read_topics(const wire::ImageSnapshot& from, Image& image) {
   std::vector<std::shared_ptr<const Topic>> topics;
+  std::vector<Topic*> dead_letter_topics;
   for (const wire::TopicSnapshot* t : *from.topics()) {
     auto topic = std::make_shared<Topic>();
     topic->id = t->id();
@@ -402,9 +404,13 @@ bool read_topics(const wire::ImageSnapshot& from, Image& image) {
     image.partition_count += topic->partitions().size();
     image.subscription_count += topic->subscriptions.size();
     image.loads.changed(topic->id, {}, topic->partitions());
+    if (is_dead_letter_topic(topic->name.topic)) dead_letter_topics.push_back(topic.get());
     topics.push_back(std::move(topic));
   }
-  return fill(image.topics, topics) && fill(image.topics_by_id, topics);
+  if (!fill(image.topics, topics) || !fill(image.topics_by_id, topics)) return false;
+  // Their protection depends on their sources.
+  for (Topic* topic : dead_letter_topics) topic->effective = effective_settings(image, *topic);
+  return true;
 }
 
 // Reads what write_structs() wrote.

@@ -63,6 +63,26 @@ def test_dead_letters_inherit_the_protection(node: Node, topic: str) -> None:
     rejection(node, "topic", "delete", f"{path}.dead", "--yes")
 
 
+@pytest.mark.parametrize("name", ["t", "t" * 128])
+def test_a_topic_can_pass_its_protection_to_its_dead_letters(start_node: Callable[..., Node], name: str) -> None:
+    node = start_node()
+    node.cli("produce", name, "poison")
+    assert "protect-dead-letters" in node.try_cli("topic", "settings", name, "--set", "protected=true").stderr
+    node.cli("consume", name, "-s", "s", "--from", "earliest", "-n", "1", "--answer", "dead")
+    listed = ("topic", "list")
+    [dead] = wait_for(lambda: re.findall(r"\S+\.dead\b", node.cli(*listed)), "the dead-letter topic")
+    assert not node.cli_json("topic", "describe", dead)["protected"]
+
+    node.cli("topic", "settings", name, "--set", "protect-dead-letters=true")
+    for _ in range(2):
+        rejection(node, "topic", "purge", dead, "--yes")
+        assert name in rejection(node, "topic", "delete", dead, "--yes")
+        node.stop()
+        node.start()
+    node.cli("topic", "settings", name, "--set", "protected=false")
+    node.cli("topic", "delete", dead, "--yes")
+
+
 def test_retention_continues(node: Node, topic: str) -> None:
     node.cli("produce", topic, "expires")
     node.cli("topic", "alter", topic, "--set", "protected=true", "--retention", "1s")

@@ -10,8 +10,10 @@ from pathlib import Path
 import andyx
 import pytest
 
+from support.aging import HOUR_S, Clock
 from support.backups import read
 from support.nodes import Cluster, Node
+from support.servers import Servers
 from support.terminal import asks_first
 from support.waiting import wait_for
 
@@ -99,6 +101,53 @@ def test_retention_is_suspended_but_a_purge_works(node: Node, topic: str) -> Non
     assert read(node, frozen) == ["b"]
     set_read_only(node, frozen, "")
     wait_for(lambda: node.partitions(frozen)[0]["start_offset"] == 2, "retention to resume")
+
+
+def test_a_protected_topic_loses_nothing_when_it_becomes_writable(servers: Servers, tmp_path: Path) -> None:
+    node = servers.new_node()
+    clock = Clock(tmp_path / "clock", node)
+    node.start()
+    guarded, control = "shop/p/c/guarded", "shop/p/c/control"
+    for name in (guarded, control):
+        node.create_topic(name, 1, "--retention", "1h")
+        node.cli("produce", name, "old")
+    node.cli("topic", "settings", guarded, "--set", "protected=true")
+    node.cli("tenant", "settings", "shop", "--set", "read-only=true")
+    clock.set_ahead(2 * HOUR_S)
+
+    node.cli("tenant", "settings", "shop", "--set", "read-only=", "--yes")
+    wait_for(lambda: node.partitions(control)[0]["start_offset"] == 1, "retention to resume")
+    assert read(node, guarded) == ["old"]
+    assert "35 protected" in node.try_cli("topic", "settings", guarded, "--set", "retention-start=", "--yes").stderr
+    clock.set_ahead(3 * HOUR_S + 600)
+    wait_for(lambda: node.partitions(guarded)[0]["start_offset"] == 1, "the end of the new period")
+
+
+def test_the_command_line_expects_no_loss_in_a_protected_topic(node: Node, topic: str) -> None:
+    node.create_topic(topic)
+    node.cli("produce", topic, "old")
+    node.cli("topic", "alter", topic, "--set", "read-only=true", "--retention", "1ms")
+    assert asks_first(node, "topic", "settings", topic, "--set", "read-only=")
+    node.cli("topic", "settings", topic, "--set", "protected=true")
+    assert not asks_first(node, "topic", "settings", topic, "--set", "read-only=")
+
+
+def test_a_read_only_cluster_covers_new_tenants(start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    node.cli("produce", "old", "kept")
+    node.cli("cluster", "settings", "--set", "read-only=true")
+    assert node.cli_json("cluster", "settings")["settings"] == [{"key": "read-only", "value": "true", "origin": "*"}]
+    for name in ("old", "new/p/c/t"):
+        error = node.try_cli("produce", name, "stray").stderr
+        assert "topic_read_only" in error
+        assert "cluster settings --set read-only=false" in error
+    assert "bad_argument" in node.try_cli("cluster", "settings", "--set", "protected=true").stderr
+
+    node.cli("topic", "alter", "old", "--retention", "1ms", "--yes")
+    assert asks_first(node, "cluster", "settings", "--set", "read-only=false")
+    node.cli("cluster", "settings", "--set", "read-only=", "--yes")
+    node.cli("produce", "new/p/c/t", "accepted")
+    assert read(node, "new/p/c/t") == ["accepted"]
 
 
 @pytest.mark.parametrize(("key", "value"), [("read-only", "true"), ("cleanup-policy", "compact")])

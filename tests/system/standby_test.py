@@ -35,7 +35,7 @@ def test_a_planned_move_loses_nothing(servers: Servers, tmp_path: Path) -> None:
     with ThreadPoolExecutor() as pool:
         producing = pool.submit(produce_until_rejected)
         wait_for(lambda: len(acknowledged) > 20, "some messages")
-        former.cli("tenant", "settings", "shop", "--set", "read-only=true")
+        former.cli("cluster", "settings", "--set", "read-only=true")
         backup = back_up(former)
         assert producing.result() == "topic_read_only"
     assert "topic_exists" in former.try_cli("backup", "restore-topic", ORDERS, "--as", ORDERS).stderr
@@ -49,7 +49,7 @@ def test_a_planned_move_loses_nothing(servers: Servers, tmp_path: Path) -> None:
     standby = servers.new_node(*copied)
     restore(standby, *copied, "--take-over")
     assert "topic_read_only" in standby.try_cli("produce", ORDERS, "early").stderr
-    standby.cli("tenant", "settings", "shop", "--set", "read-only=")
+    standby.cli("cluster", "settings", "--set", "read-only=")
     standby.cli("produce", ORDERS, "moved")
     assert read(standby, ORDERS) == ["consumed", *acknowledged, "moved"]
     assert standby.cli("consume", ORDERS, "-s", "billing", "-n", "1") == "0\n"
@@ -58,3 +58,4 @@ def test_a_planned_move_loses_nothing(servers: Servers, tmp_path: Path) -> None:
     former.kill()
     former.start()
     assert "topic_read_only" in former.try_cli("produce", ORDERS, "stray").stderr
+    assert "topic_read_only" in former.try_cli("produce", "new/p/c/t", "stray").stderr

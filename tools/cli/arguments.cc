@@ -412,7 +412,7 @@ void add_yes_flags(CLI::App& app, bool& yes) {
       {"product", "settings"},   {"component", "settings"}, {"cluster", "replace"},
       {"transaction", "abort"},  {"group", "reset"},        {"group", "delete"},
       {"acl", "delete"},         {"backup", "create"},      {"schema", "delete"},
-      {"subscription", "alter"}};
+      {"subscription", "alter"}, {"cluster", "settings"}};
   for (const auto& [group, command] : kDestructive) {
     app.get_subcommand(group)->get_subcommand(command)->add_flag("-y,--yes", yes,
                                                                  "Do not ask for confirmation");

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "tools/cli/disk_commands.h"
+#include "tools/cli/scope_options.h"
 #include "tools/cli/session.h"
 #include "tools/common/options.h"
 
@@ -48,6 +49,15 @@ void add_demote_command(CLI::App& group, Chosen& chosen) {
       ->transform(CLI::IsMember({"on", "off"}).description(""))
       ->type_name("on|off")
       ->excludes(node);
+}
+
+void add_cluster_settings_command(CLI::App& group, Chosen& chosen) {
+  const auto command = std::make_shared<SettingsCommand>();
+  command->path = "*";
+  add_set(add_call(group, "settings",
+                   "Show the setting read-only, which all tenants inherit, or change it with --set",
+                   chosen, [command](Session& session) { return run_command(session, *command); }),
+          command->set);
 }
 
 void add_node_commands(CLI::App& group, ClusterValues& values, Chosen& chosen) {
@@ -151,6 +161,7 @@ void add_cluster_commands(CLI::App& app, ClusterValues& values, Chosen& chosen) 
       .add_flag("--check", values.status.check, "Exit with status 3 unless the cluster is healthy");
   add_command(group, "nodes", "List the nodes with their traffic and disk usage", chosen,
               values.nodes);
+  add_cluster_settings_command(group, chosen);
   add_node_commands(group, values, chosen);
 
   ClusterBalance& balance = values.balance;

@@ -1,7 +1,10 @@
 // Settings of every level, and what may be changed of a topic.
+#include <algorithm>
+
 #include "clients/text/show.h"
 #include "clients/text/show_scope.h"
 #include "clients/text/show_text.h"
+#include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/try.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/consequences.h"
@@ -10,10 +13,24 @@
 namespace andyx::cli {
 namespace {
 
+// The protection of a scope covers its dead-letter topics anyway.
+void note_unprotected_dead_letters(const client::ScopeInfo& scope) {
+  const auto covers =
+      std::ranges::find(scope.settings, "protect-dead-letters", &client::Setting::key);
+  if (std::ranges::count(scope.path, '/') == 3 && !is_dead_letter_topic(scope.path) &&
+      switched_on_by(scope, "protected") == scope.path && covers != scope.settings.end() &&
+      covers->value != "true")
+    print_note("to protect the topic's dead letters too, also set protect-dead-letters=true");
+}
+
 Result<client::ScopeInfo> set_or_get(Session& session, const std::string& path,
                                      const SettingList& set) {
   auto scopes = session.client.admin().scopes();
-  return set.empty() ? scopes.settings(path) : scopes.set_settings(path, set);
+  if (set.empty()) return scopes.settings(path);
+  auto changed = scopes.set_settings(path, set);
+  if (changed && std::ranges::count(set, "protected", &SettingList::value_type::first) > 0)
+    note_unprotected_dead_letters(*changed);
+  return changed;
 }
 
 using OptionalPolicy = std::optional<client::RetentionPolicy>;

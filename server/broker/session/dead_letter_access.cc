@@ -7,15 +7,6 @@
 namespace andyx::server {
 namespace {
 
-// The name of a tenant, product or component may also end in ".dead".
-bool is_dead_letter_path(std::string_view path) {
-  return is_dead_letter_topic(path) && std::ranges::count(path, '/') == 3;
-}
-
-std::string_view stem_of(std::string_view path) {
-  return path.substr(0, path.size() - kDeadLetterSuffix.size());
-}
-
 std::string_view without_wildcard(std::string_view place) {
   return place.ends_with('*') ? place.substr(0, place.size() - 1) : place;
 }
@@ -28,7 +19,7 @@ bool is_named(const Grants& grants, std::string_view path) {
 // Handles a shortened name whose source does not exist. A grant may still name the source. If not,
 // the stem can stand in for it, provided that no grant depends on the part that was cut off.
 std::optional<std::string> source_by_grants(const Grants& grants, std::string_view path) {
-  const std::string_view prefix = *shortened_name_prefix(stem_of(path));
+  const std::string_view prefix = *shortened_name_prefix(dead_letter_stem(path));
   bool ambiguous = false;
   for (const Grant& grant : grants) {
     const std::string_view named = without_wildcard(grant.place);
@@ -36,7 +27,7 @@ std::optional<std::string> source_by_grants(const Grants& grants, std::string_vi
     if (named == grant.place && dead_letter_topic(named) == path) return grant.place;
     ambiguous = true;
   }
-  return ambiguous ? std::nullopt : std::optional<std::string>(stem_of(path));
+  return ambiguous ? std::nullopt : std::optional<std::string>(dead_letter_stem(path));
 }
 
 // Returns whether a grant on `place` passes permissions on to the dead-letter topic `path`.
@@ -47,20 +38,6 @@ bool is_inherited(const Image& image, std::string_view place, std::string_view p
 }
 
 }  // namespace
-
-std::optional<std::string> dead_letter_source(const Image& image, std::string_view path) {
-  if (!is_dead_letter_path(path)) return std::nullopt;
-  const auto prefix = shortened_name_prefix(stem_of(path));
-  if (!prefix) return std::string(stem_of(path));
-  const auto first = TopicName::parse(*prefix);
-  if (!first) return std::nullopt;
-  for (auto it = image.topics.lower_bound(*first); it != image.topics.end(); ++it) {
-    std::string candidate = it->name.path();
-    if (!candidate.starts_with(*prefix)) break;
-    if (dead_letter_topic(candidate) == path) return candidate;
-  }
-  return std::nullopt;
-}
 
 std::optional<std::string> permission_path(const Image& image, const Grants& grants,
                                            std::string_view path) {

@@ -6,13 +6,10 @@
 #include <string>
 #include <string_view>
 
+#include "server/core/metadata/dead_letter_source.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
-
-// Returns the path of the topic whose dead letters go to the topic `path`. Returns nothing if
-// `path` is not a dead-letter topic, or if its name is shortened and the source does not exist.
-std::optional<std::string> dead_letter_source(const Image& image, std::string_view path);
 
 // Returns the path at which `grants` are evaluated for `path`, which is `path` itself for anything
 // but a dead-letter topic. Returns nothing, which means no permissions, if the result depends on

@@ -3,6 +3,7 @@
 #include <ranges>
 #include <utility>
 
+#include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "server/core/metadata/apply_commands.h"
@@ -137,6 +138,7 @@ void put_own(Image& image, const LevelPath& path, OwnSettings own) {
     changed.own = std::move(own);
     set_effective(image, changed, effective_settings(image, changed));
     put_topic(image, std::move(changed));
+    refresh_topics(image, {Level::kTopic, dead_letter_topic(path.path)});  // for its protection
     return;
   }
   Scope changed = *image.scopes.find(path);
@@ -167,10 +169,11 @@ Status put_policy(Image& image, const LevelPath& path, OwnSettings own, TopicId 
 }
 
 // Does the same for a change that can turn compaction on.
-Status put_settings(Image& image, const LevelPath& path, OwnSettings own,
+Status put_settings(Image& image, const LevelPath& path, OwnSettings own, TimeUs time_us,
                     TopicId unused_topic = 0) {
   Image changed = image;
   ANDYX_TRY(put_policy(changed, path, std::move(own), unused_topic));
+  restart_protected_retention(image, changed, path, time_us);
   ANDYX_TRY(check_remote_topics(image, changed));
   // One topic can get the partitioner that fits its keys, but a scope's would misplace those of
   // others.
@@ -212,7 +215,7 @@ Status set_default_retention(Image& image, const std::optional<RetentionPolicy>&
   return put_policy(image, cluster_scope(), std::move(own));
 }
 
-Status configure_cluster_scope(Image& image, const TopicConfigChange& change) {
+Status configure_cluster_scope(Image& image, const TopicConfigChange& change, TimeUs time_us) {
   constexpr std::size_t kMaxBrokerConfigs = 10'000;
   ANDYX_TRY(require_feature_level(image, FeatureLevel::kLongRunning, "a broker configuration"));
   SettingChanges native = change.settings;
@@ -222,7 +225,7 @@ Status configure_cluster_scope(Image& image, const TopicConfigChange& change) {
   ANDYX_TRY(own);
   ANDYX_TRY(store_kafka_configs(image, *own, change.settings, kMaxBrokerConfigs));
   ANDYX_TRY(change_retention_limits(*own, {}, change));
-  return put_settings(image, cluster_scope(), std::move(*own));
+  return put_settings(image, cluster_scope(), std::move(*own), time_us);
 }
 
 }  // namespace
@@ -262,8 +265,8 @@ void put_cluster_settings(Image& image, OwnSettings own) {
     image.scopes.erase(cluster_scope());
 }
 
-Outcome ConfigureClusterCommand::apply(Image& image, TimeUs) const {
-  return {.status = configure_cluster_scope(image, config)};
+Outcome ConfigureClusterCommand::apply(Image& image, TimeUs time_us) const {
+  return {.status = configure_cluster_scope(image, config, time_us)};
 }
 
 Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSettings own,
@@ -287,7 +290,7 @@ Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSet
   return with_settings(image, std::move(own), native, LevelPath::of(name));
 }
 
-Outcome ConfigureTopicCommand::apply(Image& image, TimeUs) const {
+Outcome ConfigureTopicCommand::apply(Image& image, TimeUs time_us) const {
   if (auto status =
           require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka topic configuration");
       !status)
@@ -298,10 +301,10 @@ Outcome ConfigureTopicCommand::apply(Image& image, TimeUs) const {
     return configured(image, topic->name, before, config);
   });
   if (!own) return {.status = std::unexpected(own.error())};
-  return {.status = put_settings(image, LevelPath::of(topic->name), std::move(*own))};
+  return {.status = put_settings(image, LevelPath::of(topic->name), std::move(*own), time_us)};
 }
 
-Outcome SetSettingsCommand::apply(Image& image, TimeUs) const {
+Outcome SetSettingsCommand::apply(Image& image, TimeUs time_us) const {
   const auto where = existing(image, path);
   if (!where && where.error().code == ErrorCode::kUnknownTopic) {
     // Invalid settings are reported first, so that a client can check them before it creates the
@@ -314,7 +317,7 @@ Outcome SetSettingsCommand::apply(Image& image, TimeUs) const {
     return with_settings(image, before, settings, *where);
   });
   if (!own) return {.status = std::unexpected(own.error())};
-  return {.status = put_settings(image, *where, std::move(*own), unused_topic)};
+  return {.status = put_settings(image, *where, std::move(*own), time_us, unused_topic)};
 }
 
 Outcome SetRetentionCommand::apply(Image& image, TimeUs) const {

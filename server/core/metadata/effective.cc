@@ -7,6 +7,8 @@
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/cluster_scope.h"
+#include "server/core/metadata/dead_letter_source.h"
+#include "server/core/metadata/protection.h"
 
 namespace andyx::server {
 namespace {
@@ -15,6 +17,7 @@ struct Said {
   std::string path;
   const OwnSettings* own = nullptr;  // lives as long as the image
   bool holds_dead_letters = false;
+  bool only_protects = false;  // the source of a dead-letter topic passes on nothing else
 };
 
 // The scopes at and above `path`, the nearest first; those that are there.
@@ -32,15 +35,6 @@ std::vector<Said> scopes_from(const Image& image, LevelPath path) {
   return said;
 }
 
-std::vector<Said> levels_from(const Image& image, const LevelPath& path) {
-  std::vector<Said> said = scopes_from(image, path);
-  if (path.level != Level::kTopic) return said;
-  if (const auto topic = image.find_topic(path.topic_name())) {
-    said.insert(said.begin(), {path.path, &topic->own, is_dead_letter_topic(path.path)});
-  }
-  return said;
-}
-
 std::optional<FoundSetting> nearest(const std::vector<Said>& levels, std::string_view key) {
   // A dead-letter topic is never compacted, validated or indexed, whatever it sets or inherits.
   if ((key == setting::kCleanupPolicy || key == setting::kSchemaValidation ||
@@ -48,10 +42,41 @@ std::optional<FoundSetting> nearest(const std::vector<Said>& levels, std::string
       !levels.empty() && levels.front().holds_dead_letters)
     return std::nullopt;
   for (const Said& level : levels) {
+    if (level.only_protects && key != setting::kProtected) continue;
     const auto found = level.own->values.find(key);
     if (found != level.own->values.end()) return FoundSetting{found->second, level.path};
   }
   return std::nullopt;
+}
+
+// Returns the source of the dead-letter topic `path` if it passes its own protection on.
+std::optional<Said> protecting_source(const Image& image, const LevelPath& path) {
+  const auto source_path = dead_letter_source(image, path.path);
+  if (!source_path) return std::nullopt;
+  const LevelPath where{Level::kTopic, *source_path};
+  const auto source = image.find_topic(where.topic_name());
+  if (!source) return std::nullopt;
+  const auto protection = source->own.values.find(setting::kProtected);
+  if (protection == source->own.values.end() || !is_on(protection->second)) return std::nullopt;
+  std::vector<Said> levels = scopes_from(image, where);
+  levels.insert(levels.begin(), {where.path, &source->own});
+  const auto passes_on = nearest(levels, setting::kProtectDeadLetters);
+  if (!passes_on || !is_on(passes_on->value)) return std::nullopt;
+  return Said{.path = where.path, .own = &source->own, .only_protects = true};
+}
+
+// `topic` need not be in the image.
+std::vector<Said> levels_of_topic(const Image& image, const Topic& topic) {
+  const LevelPath path = LevelPath::of(topic.name);
+  std::vector<Said> said = scopes_from(image, path);
+  if (auto source = protecting_source(image, path)) said.insert(said.begin(), std::move(*source));
+  said.insert(said.begin(), {path.path, &topic.own, is_dead_letter_topic(path.path)});
+  return said;
+}
+
+std::vector<Said> levels_from(const Image& image, const LevelPath& path) {
+  const auto topic = path.level == Level::kTopic ? image.find_topic(path.topic_name()) : nullptr;
+  return topic ? levels_of_topic(image, *topic) : scopes_from(image, path);
 }
 
 KafkaBatchSettings kafka_batch_settings(const std::vector<Said>& levels) {
@@ -77,7 +102,7 @@ KafkaBatchSettings kafka_batch_settings(const std::vector<Said>& levels) {
 std::optional<FoundRetention> nearest_retention(const Image& image, const std::vector<Said>& levels,
                                                 const LevelPath& path) {
   for (const Said& level : levels) {
-    if (level.own->retention && level.path != kClusterPath)
+    if (level.own->retention && level.path != kClusterPath && !level.only_protects)
       return FoundRetention{*level.own->retention, level.path};
   }
   if (path.topic_name().tenant == kInternalTenant) return std::nullopt;
@@ -106,9 +131,7 @@ void for_topics_of(const Image& image, const LevelPath& path, Visit visit) {
 }  // namespace
 
 EffectiveSettings effective_settings(const Image& image, const Topic& topic) {
-  std::vector<Said> levels = scopes_from(image, LevelPath::of(topic.name));
-  levels.insert(levels.begin(),
-                {topic.name.path(), &topic.own, is_dead_letter_topic(topic.name.topic)});
+  const std::vector<Said> levels = levels_of_topic(image, topic);
   EffectiveSettings out;
   const auto tenant = image.scopes.find(LevelPath{Level::kTenant, topic.name.tenant});
   out.tenant_active = !tenant || tenant->active;

@@ -30,7 +30,11 @@ std::unexpected<Error> rejected_by_setting(const Image& image, const Topic& topi
                                       : fmt::format("topic {} {}", own.path, state);
   std::string remedy =
       fmt::format("{} andyx-cli topic settings {} --set {}=false.", advice, topic.name.url(), key);
-  if (origin != own) {
+  if (found && found->origin == kClusterPath) {
+    message += fmt::format(", because it inherits {}=true from the cluster", key);
+    remedy +=
+        fmt::format(" For the whole cluster, run andyx-cli cluster settings --set {}=false.", key);
+  } else if (origin != own) {
     message += fmt::format(", because it inherits {}=true from {}", key, origin.describe());
     remedy += fmt::format(" For the whole {0}, run andyx-cli {0} settings {1} --set {2}=false.",
                           level_name(origin.level), origin.path, key);
@@ -161,6 +165,29 @@ Status keep_protected_lifetimes(const Image& before, Image& after, const LevelPa
   }
   put_topics(after, std::move(kept));
   return {};
+}
+
+void restart_protected_retention(const Image& before, Image& after, const LevelPath& path,
+                                 TimeUs now_us) {
+  if (before.feature_level < FeatureLevel::kVersion070) return;
+  const std::int64_t now_ms = now_us / 1'000;
+  std::vector<std::shared_ptr<const Topic>> restarted;
+  for (const Topic* topic : topics_of(after, path)) {
+    const EffectiveSettings& is = topic->effective;
+    if (!is.is_protected || is.read_only || is.retention_start_ms >= now_ms ||
+        (is.retention == RetentionPolicy{} && !is.compaction.enabled()))
+      continue;
+    const auto was = before.find_topic(topic->id);
+    // The same command can choose the start itself.
+    if (!was->effective.read_only || was->effective.retention_start_ms != is.retention_start_ms)
+      continue;
+    auto changed = std::make_shared<Topic>(*topic);
+    changed->own.values.insert_or_assign(std::string(setting::kRetentionStart),
+                                         std::to_string(now_ms));
+    set_effective(after, *changed, effective_settings(after, *changed));
+    restarted.push_back(std::move(changed));
+  }
+  put_topics(after, std::move(restarted));
 }
 
 bool has_kept_lifetime(const Image& before, const Topic& was, const Image& after, const Topic& is) {

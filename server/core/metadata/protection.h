@@ -10,6 +10,7 @@ namespace andyx::server {
 
 namespace setting {
 inline constexpr std::string_view kProtected = "protected";
+inline constexpr std::string_view kProtectDeadLetters = "protect-dead-letters";
 inline constexpr std::string_view kReadOnly = "read-only";
 }  // namespace setting
 
@@ -30,7 +31,13 @@ Status check_unprotected_subject(const Image& image, const std::string& name_spa
 Status keep_protected_lifetimes(const Image& before, Image& after, const LevelPath& path,
                                 TopicId unused_topic);
 
-// Returns whether the previous function has held back a part of the change between the two images.
+// From feature level 5, sets retention-start on the protected topics at or below `path` that stop
+// being read-only, which would otherwise delete all messages that have expired in the meantime.
+void restart_protected_retention(const Image& before, Image& after, const LevelPath& path,
+                                 TimeUs now_us);
+
+// Returns whether keep_protected_lifetimes() has held back a part of the change between the two
+// images.
 bool has_kept_lifetime(const Image& before, const Topic& was, const Image& after, const Topic& is);
 
 // Returns kTopicReadOnly if the topic rejects producers.

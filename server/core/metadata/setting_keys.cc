@@ -120,12 +120,15 @@ constexpr SettingKey kKeys[] = {
     {.key = setting::kProtected, .choices = kSwitch, .default_value = "false", .needs = kSecondFailure,
      .store = [](To to, Value value) { to.is_protected = is_on(value.text); },
      .help = "Whether deleting or purging a topic, stricter retention or compaction, and permanently deleting its schemas are rejected, even for administrators. The current policy continues."},
+    {.key = setting::kProtectDeadLetters, .choices = kSwitch, .default_value = "false", .needs = kVersion070,
+     .help = "Whether a topic that is protected also protects its dead-letter topic."},
     {.key = setting::kReadOnly, .choices = kSwitch, .default_value = "false", .needs = kSecondFailure,
      .store = [](To to, Value value) { to.read_only = is_on(value.text); },
      .help = "Whether producers and redrives are rejected. This also suspends retention, including that of tombstones. Dead letters are still stored."},
     {.key = "retention-start", .type = kNumber, .most = INT64_MAX / 2'000, .default_value = "0", .needs = kVisibleProblems,
      .store = [](To to, Value value) { to.retention_start_ms = value.number(); },
-     .help = "A time in milliseconds since 1970, which mirror promote sets. Retention counts the age of earlier messages and tombstones from this time, "
+     .help = "A time in milliseconds since 1970, which is set by mirror promote, and when a protected topic stops being read-only. "
+             "Retention counts the age of earlier messages and tombstones from this time, "
              "and deletes them by size only when the later ones alone exceed the limit."},
     {.key = "backup", .choices = kSwitch, .default_value = "true", .needs = kLongRunning,
      .store = [](To to, Value value) { to.backup = is_on(value.text); },

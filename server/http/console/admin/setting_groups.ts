@@ -2,7 +2,7 @@
 
 // A setting that no pattern matches is shown under kOther, so that a new one is never hidden.
 const kGroups: [title: string, keys: RegExp][] = [
-  ["Protection", /^(protected|read-only|retention-start)$/],
+  ["Protection", /^(protected|protect-dead-letters|read-only|retention-start)$/],
   ["Messages", /^(max-message-bytes|dedup-window-ms|timestamp-type|schema-validation|tolerated-lag-ms)$/],
   ["Replication", /^(min-acks|min-in-sync|unclean-election)$/],
   ["Keys and compaction", /^(partitioner|key-index|cleanup-policy|min-dirty-ratio)$|tombstone|compaction/],

@@ -1,6 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "server/core/metadata/protection.h"
+#include "server/metadata/snapshot.h"
 #include "tests/server/core/metadata/metadata_commands.h"
 
 namespace andyx::server::test {
@@ -53,6 +54,28 @@ TEST_CASE("a topic can override the protection of its tenant") {
   shop.change("shop/eu/web/orders", "protected", "false");
   CHECK(code_of(shop.history.apply(DeleteScopeCommand{"shop"})) == ErrorCode::kNotEmpty);
   CHECK(shop.history.apply(DeleteTopicCommand{shop.id}).status);
+}
+
+TEST_CASE("dead letters get only the protection of their source, also from a snapshot") {
+  GuardedShop shop;
+  REQUIRE(shop.history.apply(RaiseFeatureLevelCommand{FeatureLevel::kVersion070, {{1, 1}}}).status);
+  shop.change("shop", "protect-dead-letters", "true");
+  REQUIRE(shop.history.apply(SetRetentionCommand{"shop/eu/web/orders", RetentionPolicy{10, 20, 30}})
+              .status);
+  shop.change("shop/eu/web/orders", "protected", "true");
+  const TopicName name{"shop", "eu", "web", "orders.dead"};
+  REQUIRE(shop.history.apply(CreateTopicCommand{name, 1, 1, {1}}).status);
+  shop.change("shop/eu/web/orders", "read-only", "true");
+  const EffectiveSettings dead = shop.history.image().find_topic(name)->effective;
+  CHECK(dead.is_protected);
+  CHECK_FALSE(dead.read_only);
+  CHECK(dead.retention == RetentionPolicy{});
+  const auto decoded = decode_snapshot(encode_snapshot(shop.history.image()));
+  REQUIRE(decoded);
+  CHECK((*decoded)->find_topic(name)->effective == dead);
+
+  shop.change("shop/eu/web/orders.dead", "protected", "false");
+  CHECK(shop.history.apply(DeleteTopicCommand{shop.history.image().find_topic(name)->id}).status);
 }
 
 TEST_CASE("read-only suspends retention, and protected does not") {

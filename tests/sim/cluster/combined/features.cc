@@ -32,6 +32,7 @@ constexpr std::string_view kIrrelevant[] = {
     "product-auto-create", "component-auto-create", "topic-auto-create", "subscription-auto-create",
     "producer-auto-create", "default-partitions", "encryption", "authorization", "user-names",
     "quota-bytes-in", "quota-bytes-out", "quota-requests", "quota-connections",
+    "protect-dead-letters",
     // It only postpones deletions.
     "retention-start",
     // It only postpones problems.
