@@ -28,6 +28,7 @@ class BackupController {
   // Serves the requests of clients. Does not block, and calls `done` on any thread.
   void handle(const BackupRequest& request, Done<BackupResponse> done);
   std::optional<BackupHealth> health() const { return monitor_.health(); }
+  Problems kept_backup_problems() const { return sweeper_.problems(); }
 
  private:
   // What is known while this node is the controller and the store works.

@@ -142,7 +142,22 @@ void BackupRound::add_responses(const BackupResponses& responses,
     for (const LogBackup& log : response->logs) logs[log.partition] = log;
     bundles.insert(bundles.end(), response->bundles.begin(), response->bundles.end());
     is_root_ = is_root_ || response->is_root;
+    for (const DivergedLog& log : response->state.diverged)
+      lost_messages_[log.partition] = log.lost_messages;
   }
+}
+
+std::map<TopicId, std::uint64_t> BackupRound::lost_messages() const {
+  std::map<TopicId, std::uint64_t> by_topic;
+  if (lost_messages_.empty()) return by_topic;
+  for (const Topic& topic : image_->topics_by_id) {
+    if (topic.internal()) continue;  // restore-topic cannot recover it
+    for (const PartitionRecord& record : topic.partitions()) {
+      if (const auto lost = lost_messages_.find(record.partition_id); lost != lost_messages_.end())
+        by_topic[topic.id] += lost->second;
+    }
+  }
+  return by_topic;
 }
 
 void BackupRound::adopt() { run_step(BackupStep::kAdopt); }

@@ -30,6 +30,8 @@ class BackupRound {
   const Image& image() const { return *image_; }
   const Status& consistency() const { return consistency_; }
   bool is_root() const { return is_root_; }
+  // Returns how many messages of the previous manifest each topic has lost.
+  std::map<TopicId, std::uint64_t> lost_messages() const;
 
  private:
   Status try_cut();
@@ -46,6 +48,7 @@ class BackupRound {
   std::shared_ptr<const Image> image_;
   std::map<PartitionId, std::pair<MainEpoch, NodeId>> mains_;
   std::set<std::pair<PartitionId, NodeId>> restoring_;
+  std::map<PartitionId, std::uint64_t> lost_messages_;
   Status consistency_;
   bool is_root_ = false;
 };

@@ -12,7 +12,9 @@
 #include "server/backup/sweep.h"
 #include "server/base/log.h"
 #include "server/broker/loop/node.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/core/metadata/backup_records.h"
+#include "server/core/metadata/problem_mutes.h"
 #include "server/objects/patient_store.h"
 
 namespace andyx::server {
@@ -24,6 +26,22 @@ std::set<BackupId> restore_sources(const Image& image) {
     if (const auto source = restore_source(topic)) sources.insert(source->backup);
   }
   return sources;
+}
+
+// Returns nothing if the backup may expire.
+std::optional<Problem> problem_of_kept(const Image& image, const KeptBackup& kept) {
+  const auto topic = image.find_topic(kept.topic);
+  if (!topic) return std::nullopt;
+  Problem found(
+      problems::kBackupKept,
+      fmt::format(
+          "topic {} has lost about {}, so backup {}, the last one with them, does not expire",
+          short_topic_name(topic->name.path()), count_text(kept.messages, "message"), kept.backup));
+  found.set_topic(*topic);
+  found.subject = std::to_string(kept.backup);
+  found.messages = kept.messages;
+  if (find_mute(image, found.id()).accepted_messages != 0) return std::nullopt;
+  return found;
 }
 
 // The check of the owner also ends a sweep whose deletions fail because of an outage.
@@ -40,10 +58,11 @@ Status complete_sweep(Sweep& sweep, ObjectStore& store, const StoreOwner& owner,
 
 }  // namespace
 
-void BackupSweeper::reset(RetentionRecord record) {
+void BackupSweeper::reset(RetentionRecord record, std::vector<KeptBackup> kept_backups) {
   const std::scoped_lock lock(mutex_);
   ++resets_;
   record_ = std::move(record);
+  kept_ = std::move(kept_backups);
   measured_at_ = net::steady_now();
   next_sweep_ = {};
   failure_.reset();
@@ -82,6 +101,32 @@ Result<BackupName> BackupSweeper::pin(BackupId backup) {
 void BackupSweeper::unpin(BackupId backup) {
   const std::scoped_lock lock(mutex_);
   pinned_.erase(pinned_.find(backup));
+}
+
+void BackupSweeper::keep(const KeptBackup& backup) {
+  constexpr std::size_t kMaxKept = 1'000;
+  // The controller of an earlier version would forget the entry.
+  if (node_.controller->image()->feature_level < FeatureLevel::kVersion070) return;
+  const std::scoped_lock lock(mutex_);
+  const auto covers = [&](const KeptBackup& other) {
+    return other.backup == backup.backup &&
+           (other.topic == backup.topic || kept_.size() >= kMaxKept);
+  };
+  if (std::ranges::none_of(kept_, covers)) kept_.push_back(backup);
+}
+
+std::vector<KeptBackup> BackupSweeper::kept() const {
+  const std::scoped_lock lock(mutex_);
+  return kept_;
+}
+
+Problems BackupSweeper::problems() const {
+  const auto image = node_.controller->image();
+  Problems all;
+  for (const KeptBackup& backup : kept()) {
+    if (auto found = problem_of_kept(*image, backup)) all.push_back(std::move(*found));
+  }
+  return all;
 }
 
 std::uint64_t BackupSweeper::running_ms() const {
@@ -129,7 +174,12 @@ void BackupSweeper::start(const std::vector<BackupName>& backups, const StoreOwn
     return;
   }
   std::multiset<BackupId> pinned = pinned_;
-  pinned.merge(restore_sources(*node_.controller->image()));
+  const auto image = node_.controller->image();
+  pinned.merge(restore_sources(*image));
+  std::erase_if(kept_, [&](const KeptBackup& one) {
+    return !find_backup(backups, one.backup) || !problem_of_kept(*image, one);
+  });
+  for (const KeptBackup& one : kept_) pinned.insert(one.backup);
   SweepPlan plan = plan_sweep(backups, old_through, pinned, record_.restores);
   backups_ = plan.retained;
   expired_ = plan.expired;

@@ -12,6 +12,7 @@
 #include <set>
 #include <vector>
 #include "server/backup/backup_expiry.h"
+#include "server/core/cluster/problem.h"
 #include "server/core/metadata/image.h"
 #include "server/runtime/read_pool.h"
 
@@ -24,8 +25,8 @@ class BackupSweeper {
   explicit BackupSweeper(Node& node) : node_(node) {}
   void stop() { worker_.stop(); }  // blocks
 
-  // Ends a sweep in progress, and continues from `record`.
-  void reset(RetentionRecord record);
+  // Ends a sweep in progress, and continues from what a manifest has recorded.
+  void reset(RetentionRecord record, std::vector<KeptBackup> kept_backups);
   void set_backups(std::vector<BackupName> backups);
   void add_backup(const BackupName& name);
   // Notes the backups that a new one with this image depends on.
@@ -34,6 +35,11 @@ class BackupSweeper {
   // Keeps a backup until unpin(). Fails if a sweep may be deleting it.
   Result<BackupName> pin(BackupId backup);
   void unpin(BackupId backup);
+
+  // Keeps a backup until its problem is accepted, or the topic is deleted.
+  void keep(const KeptBackup& backup);
+  std::vector<KeptBackup> kept() const;
+  Problems problems() const;  // one for each of kept()
 
   bool is_due() const;
   // Begins a sweep of the listed backups, which continues while `is_wanted`.
@@ -58,6 +64,7 @@ class BackupSweeper {
   std::optional<Error> failure_;
   std::vector<BackupName> backups_, expired_;  // one for each interval of their retention
   std::multiset<BackupId> pinned_;
+  std::vector<KeptBackup> kept_;  // 1,000, and one for each further backup with a loss
   ReadPool worker_{1, 1, "andyx-sweep"};
 };
 

@@ -143,14 +143,22 @@ class LogUpload {
     return end <= cut_.end && (here == 0 || here == epoch);
   }
 
+  // Misses the messages of earlier epochs that are lost too.
+  std::uint64_t count_lost_messages() const {
+    if (log_.end <= log_.start) return 0;
+    Offset common_end = std::min(cut_.end, log_.end - 1);
+    for (const EpochTable::Entry& entry : cut_.epochs.entries())
+      if (entry.epoch > log_.epoch) common_end = std::min(common_end, entry.start);
+    return log_.end - std::max(common_end, log_.start);
+  }
+
   // After an unclean election or the loss of all replicas, offsets are assigned again.
   Status drop_other_history() {
     if (!is_in_log(log_.end, log_.epoch)) {
-      log::warn(
-          "a partition has lost messages that earlier backups contain",
-          {{"partition", cut_.name},
-           {"remedy",
-            "Run andyx-cli backup restore-topic with --backup before those backups expire."}});
+      log::warn("a partition has lost messages that earlier backups contain",
+                {{"partition", cut_.name},
+                 {"remedy", "Recover them with andyx-cli backup restore-topic and --backup."}});
+      result_.lost_messages = count_lost_messages();
       // Even the chunks before the divergence can have another outcome of a transaction.
       log_ = {.partition = cut_.partition, .has_messages = true};
     }

@@ -40,8 +40,9 @@ struct UploadedLog {
   LogBackup backup;
   // The chunks whose batches may leave the disks once they have been verified, or none.
   ChunkSpan evicted{};
-  bool is_root = false;            // see BackupName
-  std::vector<LogBackup> steps{};  // the state after each new chunk, without a tail
+  bool is_root = false;             // see BackupName
+  std::uint64_t lost_messages = 0;  // of the previous backup, which the log no longer has
+  std::vector<LogBackup> steps{};   // the state after each new chunk, without a tail
 
   // Returns what counts if the chunks from `stored_below` on or a bundle have not been stored, or
   // nothing if `previous` has more.

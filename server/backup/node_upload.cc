@@ -131,6 +131,8 @@ void NodeUpload::conclude(Attempt& attempt) {
   if (!stored) return;
   state_.damaged.erase(id);
   response_.logs.push_back(*stored);
+  if (attempt.uploaded.lost_messages > 0)
+    response_.state.diverged.push_back({id, attempt.uploaded.lost_messages});
   response_.is_root = response_.is_root || attempt.uploaded.is_root;
   adoptions_[id] = {attempt.cut.main_epoch, *stored, {}};
 }

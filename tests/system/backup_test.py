@@ -26,6 +26,7 @@ from support.backups import (
 )
 from support.minio import Minio
 from support.nodes import Cluster, Node, free_address
+from support.problems import await_cleared, await_problem
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
 
@@ -283,6 +284,47 @@ def test_backups_follow_an_unclean_election(start_cluster: Callable[..., Cluster
     for name, backup, expected in (("now", back_up(main), values + new), ("then", complete, values + lost)):
         main.cli("backup", "restore-topic", "t", "--as", name, "--backup", backup)
         assert read(main, name) == expected
+
+
+@pytest.mark.failover
+def test_a_backup_with_lost_messages_stays_until_the_loss_is_accepted(start_cluster: Callable[..., Cluster], store: Store) -> None:
+    cluster = start_cluster(*store.options, *SHORT_RETENTION)
+    cluster.create_topic("t", 1, "--replication-factor", "2", "--set", "min-in-sync=1")
+    main = cluster.main_of("t")
+    [behind] = [cluster[each] for each in main.partitions("t")[0]["in_sync"] if each != main.id]
+    values = fill(main, "t", 10)
+    behind.stop()
+    lost = fill(main, "t", 20, "lost")
+    back_up(main)
+    main.kill()
+    behind.start()
+    elect = ("cluster", "elect", "t", "0", "--to", str(behind.id), "--accept-data-loss")
+    wait_for(lambda: behind.try_cli(*elect).returncode == 0, "the forced election")
+    cluster.start()
+    assert f"{len(lost)} messages" in await_problem(main, "backup_kept")["summary"]
+
+    def await_expiry_of_the_next_backup() -> None:
+        main.cli("produce", "other", "change")
+        backup = int(back_up(main))
+        main.cli("produce", "other", "change")
+        wait_for(lambda: backup not in listed_backups(), "the expiry of a later backup")
+
+    def listed_backups() -> list[int]:
+        return [each["backup"] for each in main.cli_json("backup", "list")["backups"]]
+
+    await_expiry_of_the_next_backup()
+    for node_id in (1, 2, 3):  # The next controller must keep it too.
+        cluster[node_id].kill()
+    cluster.start()
+    await_expiry_of_the_next_backup()
+    problem = await_problem(main, "backup_kept")
+    kept = problem["id"].rpartition(":")[2]
+    main.cli("backup", "restore-topic", "t", "--as", "then", "--backup", kept)
+    assert read(main, "then") == values + lost
+    main.cli("problems", "accept", problem["id"])
+    await_cleared(main, "backup_kept")
+    main.cli("produce", "other", "change")
+    wait_for(lambda: int(kept) not in listed_backups(), "the expiry of the kept backup")
 
 
 def copy_exactly_once(address: str, is_done: Callable[[int], bool]) -> None:

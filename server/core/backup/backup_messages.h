@@ -61,6 +61,12 @@ struct ReaderFailure {
   std::string error{};
 };
 
+// A partition that no longer has messages that the previous backup has.
+struct DivergedLog {
+  PartitionId partition = 0;
+  std::uint64_t lost_messages = 0;
+};
+
 // The fields of BackupReply whose names begin with `verify_`.
 struct VerificationReport {
   TimeUs requested_us = 0;
@@ -83,6 +89,7 @@ struct BackupState {
   std::vector<ReaderFailure> reader_failures{};  // for kPendingBytes
   ChunkRebuild rebuild{};
   VerificationReport verification{};
+  std::vector<DivergedLog> diverged{};  // for kUpload
 
   void set_problem(const Error& error) {
     problem_code = error.code;

@@ -59,10 +59,18 @@ struct VerificationRecord {
   std::vector<DamagedObject> damaged{};
 };
 
+// The last backup with messages that a topic has lost. It stays until the loss is accepted.
+struct KeptBackup {
+  BackupId backup = 0;
+  TopicId topic = 0;
+  std::uint64_t messages = 0;  // an estimate; at least 1
+};
+
 struct StoreUpkeep {
   std::uint64_t owner = 0;  // its number; 0 if the manifest is of version 0.4.0
   RetentionRecord retention{};
   VerificationRecord verification{};
+  std::vector<KeptBackup> kept{};
 };
 
 }  // namespace andyx::server
