@@ -200,6 +200,14 @@ func (s *partitionSender) refused(id uint64, err *Error) {
 			s.core.answered(id, nil, nil, s.remove(b, tooLarge(b.bytes, err)), s.now())
 			return
 		}
+		if err.Code == ErrBadArgument && len(err.duplicates) > 0 { // The list has the invalid messages.
+			outcomes := map[uint32]outcome{}
+			for _, one := range err.duplicates {
+				outcomes[one.Index] = outcome{err: err}
+			}
+			s.core.answered(id, nil, nil, s.remove(b, outcomes), s.now())
+			return
+		}
 	}
 	if err.Code == ErrNotMain {
 		s.route.redirected(s.node, err.node)

@@ -28,19 +28,35 @@ std::string duration_text(std::int64_t ms) {
   return std::to_string(ms) + "ms";
 }
 
-Status check_deliver_at(ByteSpan batch, const batch::Header& header, const Topic* topic) {
-  if ((header.flags & batch::kFlagDeliverAt) == 0) return {};
-  const TimeUs now_us = net::wall_time_us();
-  for (std::uint32_t i = 0; i < header.count; ++i) {
-    Status timely = check_delivery_time(batch::deliver_at_us(batch, i), now_us, topic);
-    if (timely) continue;
-    if (header.count > 1) {
-      timely.error().message += "; the other messages of its batch were rejected with it";
-      timely.error().specific_remedy += " Send the other messages again.";
-    }
-    return timely;
+// Rejects the batch with the error of the first message that fails `check_message`, and lists all
+// that do, so that the client can send the others again.
+template <typename Check>
+std::expected<void, AppendRefusal> check_each_message(std::uint32_t count, Check check_message) {
+  std::expected<void, AppendRefusal> result;
+  for (std::uint32_t i = 0; i < count; ++i) {
+    Status valid = check_message(i);
+    if (valid) continue;
+    if (result) result = std::unexpected(AppendRefusal{std::move(valid.error())});
+    result.error().invalid.push_back(i);
   }
-  return {};
+  return result;
+}
+
+std::expected<void, AppendRefusal> check_native_messages(const AppendRequest& request,
+                                                         const Topic* topic) {
+  const ByteSpan bytes = request.batch.span();
+  const bool has_times = (request.header.flags & batch::kFlagDeliverAt) != 0;
+  if (topic != nullptr && topic->effective.compaction.enabled()) {
+    return check_each_message(request.header.count, [&](std::uint32_t i) {
+      return check_compactable_message(*topic, batch::table_entry(bytes, i).key_hash != 0,
+                                       has_times ? batch::deliver_at_us(bytes, i) : 0);
+    });
+  }
+  if (!has_times) return {};
+  const TimeUs now_us = net::wall_time_us();
+  return check_each_message(request.header.count, [&](std::uint32_t i) {
+    return check_delivery_time(batch::deliver_at_us(bytes, i), now_us, topic);
+  });
 }
 
 // A Kafka client needs the index of the record, and has specified its time in another unit.
@@ -91,16 +107,10 @@ std::expected<void, AppendRefusal> check(CoreLoop& here, const std::shared_ptr<c
   const std::uint64_t of_node = here.node().config.max_message_bytes;
   if (auto fits = check_size(request, topic ? max_message_bytes(*topic, of_node) : of_node); !fits)
     return fits;
-  if (topic && topic->effective.compaction.enabled()) {
-    if (auto valid = check_compactable_batch(*topic, request.batch.span(), request.header); !valid)
-      return refused(valid.error());
-  }
-  if (request.header.is_kafka()) {
-    if (auto allowed = check_kafka_delays(request, topic.get()); !allowed) return allowed;
-  } else if (auto timely = check_deliver_at(request.batch.span(), request.header, topic.get());
-             !timely) {
-    return refused(timely.error());
-  }
+  if (auto valid = request.header.is_kafka() ? check_kafka_delays(request, topic.get())
+                                             : check_native_messages(request, topic.get());
+      !valid)
+    return valid;
   if (request.acks > protocol::Acks::MAX)
     return refused({.code = ErrorCode::kBadArgument,
                     .message = "the value of acks is unknown",
@@ -180,7 +190,8 @@ void append(Admitted<Action::kProduce> admitted, AppendRequest request, AppendDo
   assert(request.header.producer_id == admitted.resource().id);
   const auto known = here.image().find_topic(topic);
   if (auto good = check(here, known, request); !good) {
-    const bool exceeds_limit = good.error().limit_bytes != 0 || good.error().record;
+    const bool exceeds_limit =
+        good.error().limit_bytes != 0 || good.error().record || !good.error().invalid.empty();
     if (!exceeds_limit || request.header.producer_id == 0 || request.acks > protocol::Acks::MAX)
       return done(std::unexpected(good.error()));
     return reject_unless_stored(here, topic, std::move(request), admitted.take_memory(),

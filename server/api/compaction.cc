@@ -111,22 +111,6 @@ Status check_compactable_message(const Topic& topic, bool has_key, TimeUs delive
       "Remove the delivery time, or send delayed messages to a topic that is not compacted.");
 }
 
-Status check_compactable_batch(const Topic& topic, ByteSpan batch, const batch::Header& header) {
-  if (header.is_kafka()) return {};
-  const bool has_times = (header.flags & batch::kFlagDeliverAt) != 0;
-  for (std::uint32_t i = 0; i < header.count; ++i) {
-    Status valid = check_compactable_message(topic, batch::table_entry(batch, i).key_hash != 0,
-                                             has_times ? batch::deliver_at_us(batch, i) : 0);
-    if (valid) continue;
-    if (header.count > 1) {
-      valid.error().message += "; the other messages of its batch were rejected with it";
-      valid.error().specific_remedy += " Send the other messages again.";
-    }
-    return valid;
-  }
-  return {};
-}
-
 ReplicaCompactionState compaction_state(Partition& replica) {
   CompactionStatus status = replica.compaction().status();
   // At least 1, because 0 means that no pass is due.

@@ -21,9 +21,6 @@ class Partition;
 // Returns kBadArgument if the topic is compacted and the message has no key or is delayed. Any
 // thread.
 Status check_compactable_message(const Topic& topic, bool has_key, TimeUs deliver_at_us);
-// Does the same for every message of a verified batch. Kafka batches pass, because their records
-// are checked while they are wrapped.
-Status check_compactable_batch(const Topic& topic, ByteSpan batch, const batch::Header& header);
 
 // The fields are those of CompactionInfo in protocol/schema/topic.fbs.
 struct ReplicaCompactionState {

@@ -112,6 +112,12 @@ ProducerCore::Verdict PartitionSender::verdict_on(BatchId id, const Reply& reply
       return remove(id, batch.repeated(error.duplicates));
     if (error.code == ErrorCode::kMessageTooLarge && error.limit_bytes > 0)
       return remove(id, batch.too_large(error));
+    if (error.code == ErrorCode::kBadArgument && !error.duplicates.empty()) {
+      RefusedMessages invalid;
+      for (const auto& one : error.duplicates)
+        invalid[one.index] = std::unexpected(SendError{error, Storedness::kNotStored});
+      return remove(id, invalid);
+    }
   }
   if (error.code == ErrorCode::kNotMain) route_.redirected(node_, error.node);
   return ProducerCore::Refusal{.error = error,

@@ -38,7 +38,8 @@ struct AppendRefusal {
   std::optional<std::uint32_t> record = {};  // the index of the message that caused the error
   std::optional<FailedCondition> condition = {};  // of kConditionFailed
   std::uint64_t history = 0;                      // of the first of `repeated`
-  bool is_not_stored = false;  // even if the error code normally means that it may be
+  bool is_not_stored = false;               // even if the error code normally means that it may be
+  std::vector<std::uint32_t> invalid = {};  // of kBadArgument: the indexes of the messages at fault
 };
 
 using AppendAnswer = std::expected<Appended, AppendRefusal>;

@@ -302,6 +302,10 @@ class PartitionSender:
             large = {i: refused for i, size in enumerate(sizes) if size > reason.limit_bytes}
             self._remove(batch, {**large} or dict.fromkeys(range(len(sizes)), refused))
             return
+        if code == "bad_argument" and reason.duplicates:  # The list has the invalid messages.
+            invalid = send_error(reason, "not_stored")
+            self._remove(batch, {index: invalid for index, _ in reason.duplicates})
+            return
         if code == "duplicate_unknown":
             self._stored(batch, NO_OFFSET, 0, 0, 0)
             return
