@@ -294,6 +294,15 @@ def test_another_tenant_cannot_create_the_user_that_an_acl_allows(tenant: Tenant
             client.admin.users.create(f"future-{tenant.name}", password=PASSWORD, grants=grants)
 
 
+def test_deleting_a_user_lists_the_acls_that_remain_for_its_name(tenant: Tenant) -> None:
+    leaver, other = tenant.user("leaver"), tenant.user("other")
+    assert tenant.owner.create_acls(acl(leaver, "read", "orders"), acl(other, "read", "secret")) == [0, 0]
+    deleted = tenant.node.try_cli("user", "delete", leaver.name, "--yes")
+    assert deleted.returncode == 0
+    assert f"allow read on topic orders in {tenant.namespace}" in deleted.stderr
+    assert "secret" not in deleted.stderr
+
+
 def test_the_command_line_manages_acls_and_obeys_them(tenant: Tenant, tmp_path: Path) -> None:
     (tmp_path / "password").write_text(PASSWORD)
     reader, owner = tenant.user("reader").name, tenant.owner.name

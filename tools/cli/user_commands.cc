@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <set>
 
+#include "clients/text/show_acl.h"
 #include "clients/text/show_text.h"
 #include "clients/text/show_user.h"
 #include "protocol/auth/secret_file.h"
@@ -12,6 +14,33 @@
 
 namespace andyx::cli {
 namespace {
+
+// Adds the visible components below `parent`, up to a limit that bounds the number of requests.
+void add_components(Session& session, const std::string& parent, std::set<std::string>& found) {
+  constexpr std::size_t kMaxComponents = 1'000;
+  if (found.size() >= kMaxComponents) return;
+  if (std::ranges::count(parent, '/') == 2) {
+    found.insert(parent);
+    return;
+  }
+  const auto children = session.client.admin().scopes().list(parent);
+  if (!children) return;
+  for (const client::ScopeInfo& child : *children) add_components(session, child.path, found);
+}
+
+// As in Kafka, ACLs outlive their user. This omits those that the caller may not list.
+std::string describe_acls_of(Session& session, const std::string& user) {
+  std::set<std::string> name_spaces{session.kafka_namespace()};
+  add_components(session, "", name_spaces);
+  std::string text;
+  for (const std::string& name_space : name_spaces) {
+    const auto acls = session.client.acls().list(name_space);
+    if (!acls) continue;
+    for (const client::Acl& acl : *acls)
+      if (acl.principal == "User:" + user) text += (text.empty() ? "" : "; ") + acl_summary(acl);
+  }
+  return text;
+}
 
 // One name alone is a tenant; where there is none of that name, the topic that other commands mean
 // by it.
@@ -179,9 +208,14 @@ Outcome delete_user(Session& session, const std::string& name) {
   const std::string consequences =
       "This permanently revokes the access of " + name + " and closes its connections.\n";
   return run_confirmed(session, consequences, [&]() -> Outcome {
+    // Users can delete themselves, and can list nothing afterwards.
+    const std::string acls = describe_acls_of(session, name);
     const auto change = session.client.admin().users().remove(name);
     if (!change) return std::unexpected(change.error());
     warn_of_unconfirmed(*change);
+    if (!acls.empty())
+      print_note("these ACLs remain, and apply to the next user named " + name +
+                 " unless you remove them with andyx-cli acl delete: " + acls);
     return print(session.json() ? json_line({{"deleted", name}}) : "deleted " + name + '\n');
   });
 }
