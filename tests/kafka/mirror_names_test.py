@@ -29,6 +29,8 @@ def test_later_commands_remember_a_renaming(source: Node, node: Node, topic: str
     with mirror.running():
         mirror.await_copy()
         Mirror(tmp_path, source.kafka, node.native, f"{topic}*").assert_refused("name_conflict")
+        assert "--exclude '*-b.dead'" in Mirror(tmp_path, source.kafka, node.native, f"{topic}*").attempt("status").stderr
+        assert "--exclude '" not in mirror.attempt("status").stderr
         assert mirror.result("verify") == mirror.result("promote") == []
     assert contents(node.kafka, new) == contents(source.kafka, old)
     assert groups.committed(node, group) == {(new, 0): 3}

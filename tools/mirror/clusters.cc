@@ -89,6 +89,14 @@ const TopicNames& Clusters::names() const {
   return found == learned_names_.end() ? options.names : found->second;
 }
 
+void Clusters::learn_exclusions(std::string_view patterns) {
+  while (!patterns.empty()) {
+    const std::string pattern(patterns.substr(0, patterns.find(',')));
+    patterns.remove_prefix(std::min(pattern.size() + 1, patterns.size()));
+    if (std::ranges::count(options.excluded, pattern) == 0) dropped_exclusions_.insert(pattern);
+  }
+}
+
 Status Clusters::learn_names() {
   if (knows_all_names_) return {};
   const std::string prefix = options.name_space + '/';
@@ -110,6 +118,8 @@ Status Clusters::learn_names() {
   call_all(*target, calls);
   learned_names_.clear();
   for (const auto& [name, note] : notes) {
+    if (selects_topic(note.source_name.empty() ? name : note.source_name))
+      learn_exclusions(note.excluded);
     // If the topic also has a copy under its own name, only --rename selects the other one.
     const auto plain = notes.find(note.source_name);
     if (note.source_name.empty() || (plain != notes.end() && plain->second.source_name.empty() &&
@@ -145,6 +155,14 @@ Status Clusters::retry(const std::function<Status()>& attempt) const {
       return done;
     net::sleep_for(pause);
   }
+}
+
+std::vector<std::string> dropped_exclusions(const Clusters& clusters) {
+  const auto is_pattern = [](const std::string& topic) {
+    return topic.find_first_of("*?[") != std::string::npos;
+  };
+  if (std::ranges::none_of(clusters.options.topics, is_pattern)) return {};
+  return {clusters.dropped_exclusions().begin(), clusters.dropped_exclusions().end()};
 }
 
 Result<std::shared_ptr<Clusters>> open_clusters(Options options, bool is_service) {

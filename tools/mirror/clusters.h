@@ -32,6 +32,7 @@ class Clusters {
   // unavailable, so that names() may be incomplete. Does nothing once it has succeeded.
   Status learn_names();
   bool knows_all_names() const { return knows_all_names_; }
+  const std::set<std::string>& dropped_exclusions() const { return dropped_exclusions_; }
 
   // Repeats `attempt` until it succeeds, fails permanently, or the command's timeout has passed.
   Status retry(const std::function<Status()>& attempt) const;
@@ -42,6 +43,9 @@ class Clusters {
   const std::string target_kafka_id;  // the cluster id that the Kafka listener here reports
 
  private:
+  void learn_exclusions(std::string_view patterns);
+
+  std::set<std::string> dropped_exclusions_;
   std::map<std::string, TopicNames> learned_names_;  // by the id of the source
   bool knows_all_names_ = false;
 };

@@ -45,6 +45,9 @@ class Clusters;
 // Connects to this cluster, and checks the source's addresses and TLS files. Unless `is_service`,
 // the source must respond too.
 Result<std::shared_ptr<Clusters>> open_clusters(Options options, bool is_service);
+// Returns the patterns that the latest run of a selected copy excluded, and this command does not.
+// It is empty if --topics has only names.
+std::vector<std::string> dropped_exclusions(const Clusters& clusters);
 
 struct Progress {
   std::uint64_t copying = 0, stopped = 0, waiting = 0;  // partitions

@@ -1,6 +1,7 @@
 // mirror run. The supervisor's thread surveys what is not being copied, prepares the topics here,
 // and assigns their partitions to the copier. The caller's thread only reports.
-#include <fmt/core.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <set>
@@ -433,6 +434,7 @@ class Supervisor {
                               {},
                               each.verdict.state == State::kStopped};
         assignment.note.settings = fingerprints_of(*settings);
+        assignment.note.excluded = fmt::to_string(fmt::join(clusters_.options.excluded, ","));
         assignment.note.source_name = clusters_.names().noted(topic.name);
         if (assignment.note.topic_id.empty()) assignment.note.topic_id = topic.facts.topic_id;
         for (const SkippedBatch& skipped : clusters_.options.skipped)

@@ -197,6 +197,10 @@ Outcome run_mirror_command(Session& session, MirrorAction action,
   }
   if (!opened) return failed_start(opened.error());
   mirror::Clusters& clusters = **opened;
+  // Unlike a renaming, an exclusion is not applied again, or promote could leave a topic behind.
+  for (const std::string& pattern : mirror::dropped_exclusions(clusters))
+    print_note("this command lacks --exclude '" + pattern +
+               "', which mirror run had, so it also selects those topics");
   if (action == MirrorAction::kRun) return run_mirror(clusters, *signal, has_new_config);
   if (action == MirrorAction::kStatus)
     return show_mirror_status(session, clusters, arguments.check);

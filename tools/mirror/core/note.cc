@@ -12,6 +12,7 @@ namespace andyx::mirror {
 namespace {
 
 constexpr std::size_t kMaxNoteBytes = 1'024, kTopicIdDigits = 32;
+constexpr std::size_t kProblemBytes = 300;  // the room that optional lines leave for a problem
 constexpr std::array<std::string_view, 9> kProblemCodes = {"",
                                                            "name_conflict",
                                                            "open_transaction",
@@ -56,6 +57,9 @@ std::string encode_note(const Note& note) {
   if (note.late_scan) text += fmt::format("late_scan={}\n", *note.late_scan);
   if (note.promoted_end) text += fmt::format("promoted_end={}\n", *note.promoted_end);
   if (note.writable_end) text += fmt::format("{}={}\n", kWritableEndKey, *note.writable_end);
+  if (!note.excluded.empty() && note_text(note.excluded) == note.excluded &&
+      text.size() + note.excluded.size() < kMaxNoteBytes - kProblemBytes)
+    text += fmt::format("excluded={}\n", note.excluded);
   if (note.problem == Problem::kNone) return text;
   text += fmt::format("problem={}\nproblem_offset={}\ndetail=", code_of(note.problem),
                       note.problem_offset);
@@ -80,6 +84,7 @@ std::optional<Note> decode_note(std::string_view text) {
     if (key == "epoch_start") note.epoch_start = leading_number<Offset>(value);
     if (key == "complete_ms") note.complete_ms = leading_number<std::int64_t>(value);
     if (key == "problem_offset") note.problem_offset = leading_number<Offset>(value);
+    if (key == "excluded") note.excluded = value;
     if (key == "detail") note.detail = value;
     if (key == "settings") note.settings = value;
     if (key == "late_end") note.late_end = leading_number<Offset>(value);

@@ -47,6 +47,7 @@ struct Note {
   Offset late_end = 0;  // the source's offset up to which append-late has stored the records
   std::optional<Offset> late_scan{};     // from this offset here, it may have stored further ones
   std::optional<Offset> writable_end{};  // where the copy ended when it was made writable by hand
+  std::string excluded{};  // --exclude of the latest run; it is not stored if it does not fit
 
   // Returns the epoch of the last offset of a copy that ends at `end`, or -1 if it is not known.
   std::int32_t last_epoch(Offset end) const { return end > epoch_start ? epoch : previous_epoch; }
