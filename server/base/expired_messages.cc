@@ -47,9 +47,9 @@ Problems ExpiredMessages::list(const Image& image, NodeId self) {
   listed_messages_ = 0;
   for (auto& [id, found] : by_topic) {
     listed_messages_ += found.messages;
-    found.summary = fmt::format("retention has recently deleted {} of topic {} on node {}",
-                                count_text(found.messages, "unacknowledged message"),
-                                short_topic_name(found.topic), self);
+    found.summary = fmt::format("topic {} has recently lost {} through retention on node {}",
+                                short_topic_name(found.topic),
+                                count_text(found.messages, "unacknowledged message"), self);
     found.nodes = {self};
     all.push_back(std::move(found));
   }

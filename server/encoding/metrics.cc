@@ -447,17 +447,25 @@ void write_limits(MetricText& text, const Session& session) {
 void write_problems(MetricText& text, Session& session) {
   const Node& node = session.loop().node();
   node.problems->metrics_were_read();
-  std::map<std::pair<std::string, bool>, double> counts;
+  std::map<std::pair<std::string, bool>, double> counts, former_counts;
   for (const ProblemKind* kind : problems::kAll)
     counts[{std::string(kind->code), kind->is_error}] = 0;
   for (const Problem& one : own_problems(node)) {
-    if (one.muted_until_us == 0 && shows_problem(session, one)) ++counts[{one.code, one.is_error}];
+    if (one.muted_until_us != 0 || !shows_problem(session, one)) continue;
+    ++counts[{one.code, one.is_error}];
+    if (const std::string_view former = problem_kind(one.code).former_code; !former.empty())
+      ++former_counts[{std::string(former), one.is_error}];
   }
   text.family(
       "andyx_problems", kGauge,
-      "Number of this node's problems that are neither muted nor accepted. The controller also counts those of the cluster.");
+      "Number of this node's problems that are neither muted nor accepted. The controller also counts those of the cluster. Series with alias=\"true\" count some of them again under their code from before 0.7.0.");
   for (const auto& [key, count] : counts)
     text.add(count, {{"code", key.first}, {"severity", key.second ? "error" : "warning"}});
+  // Alert rules for earlier versions can select these codes.
+  for (const auto& [key, count] : former_counts)
+    text.add(
+        count,
+        {{"code", key.first}, {"severity", key.second ? "error" : "warning"}, {"alias", "true"}});
 }
 
 struct Shown {

@@ -11,7 +11,7 @@ from confluent_kafka import Producer
 from support.aging import DAY_S, HOUR_S, Clock
 from support.nodes import ENVIRONMENT, Node
 from support.packages import CLI, SERVER
-from support.problems import PROBLEMS, await_cleared, await_problem, with_code
+from support.problems import PROBLEMS, await_cleared, await_problem, problem_gauge, with_code
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
 
@@ -127,6 +127,7 @@ def test_a_loss_through_retention_survives_a_restart_until_it_is_accepted(server
     delete_by_retention(node, "payments")
     loss = await_problem(node, RETENTION_LOSS, topic="andyx://default/default/default/payments")
     assert " 1 unacknowledged" in loss["summary"]
+    assert [problem_gauge(node, code) for code in (RETENTION_LOSS, "node_note")] == [1, 1]
     node.stop()
     node.start()
     await_problem(node, RETENTION_LOSS, id=loss["id"], summary=loss["summary"])
