@@ -34,7 +34,7 @@ struct ReplyError : Error {
     std::uint32_t index;
     Offset offset;
   };
-  std::vector<Duplicate> duplicates;  // of kDuplicateMessage
+  std::vector<Duplicate> duplicates;  // of kDuplicateMessage, or the invalid ones of kBadArgument
   std::uint64_t history = 0;          // of the first duplicate, as in KeyReadReply
   std::uint64_t limit_bytes = 0;      // of kMessageTooLarge; 0: not known
   struct Condition {
