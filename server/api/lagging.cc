@@ -188,7 +188,7 @@ void add_stuck_groups(Lagging& lagging) {
         problems::kFallingBehind, one,
         fmt::format("keeps committing, but is not advancing in partition {}",
                     one.stuck_partitions.front()),
-        "Check the log of its consumers. If they cannot process the next message, skip it with andyx-cli group reset."));
+        "Check the log of its consumers. If they cannot process the next message, stop them, and skip it with andyx-cli group reset."));
     found.partitions = one.stuck_partitions;
   }
 }

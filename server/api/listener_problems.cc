@@ -27,13 +27,19 @@ std::optional<net::Address> find_open_address(const Config& config) {
   return std::nullopt;
 }
 
+// It visits the scopes again only after they have changed.
 bool has_authorized_scope(const Image& image) {
+  thread_local std::optional<std::pair<std::uint64_t, bool>> known;
+  const std::uint64_t hash = image.scopes.content_hash();
+  if (known && known->first == hash) return known->second;
+  bool exists = false;
   for (const Scope& scope : image.scopes) {
     const auto found = scope.own.values.find(setting::kAuthorization);
-    if (found != scope.own.values.end() && authorization_of(found->second) == Authorization::kOn)
-      return true;
+    exists = exists || (found != scope.own.values.end() &&
+                        authorization_of(found->second) == Authorization::kOn);
   }
-  return false;
+  known = {hash, exists};
+  return exists;
 }
 
 // Returns how a client at an open address gets past a protection, or nothing if there is none. A

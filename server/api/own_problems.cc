@@ -133,6 +133,11 @@ Place place_of_open_transaction(std::string_view subject) {
 Problems own_problems(const Node& node) {
   const auto image = node.controller->image();
   Problems polled = node.incidents.list(*image);
+  for (Problem& one : polled) {
+    if (one.messages == 0 || !one.nodes.empty() || image->nodes.size() == 1) continue;
+    one.nodes = {node.config.node_id};
+    one.summary += fmt::format(" (as counted by node {})", node.config.node_id);
+  }
   std::ranges::move(node.expired.list(*image, node.config.node_id), std::back_inserter(polled));
   add_disk_problems(node, polled);
   add_clock_problem(node, polled);

@@ -16,6 +16,7 @@
 #include "server/api/cluster_overview.h"
 #include "server/api/lagging.h"
 #include "server/broker/calls/transaction_calls.h"
+#include "server/broker/group/group_lag.h"
 #include "server/broker/group/group_positions.h"
 #include "server/broker/loop/across_loops.h"
 #include "server/broker/loop/core_loop.h"
@@ -28,8 +29,6 @@ namespace {
 
 // A transaction is a problem after both Kafka's default timeout and this share of its own.
 constexpr std::uint64_t kLongTransactionMs = 60'000, kLongTransactionPercent = 80;
-// Some sinks commit only every few minutes.
-constexpr std::uint64_t kLongCommitIntervalMs = 900'000;
 
 struct SurveyFindings {
   ProblemsDone done;  // empty after the response

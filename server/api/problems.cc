@@ -1,8 +1,11 @@
 #include "server/api/problems.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/duration_text.h"
 #include "protocol/base/try_done.h"
 #include "server/api/own_problems.h"
@@ -46,12 +49,39 @@ void hide_foreign_discards(const Session& session, Problems& all) {
   if (messages == 0) all.erase(total);
 }
 
+// Names the topics with unavailable partitions that the session may see and has asked for. The
+// problem remains for an internal topic, on which all others depend.
+void name_unavailable_topics(const Session& session, const std::string& wanted, Problems& all) {
+  constexpr std::size_t kMaxNamed = 10;
+  const auto total = std::ranges::find(all, problems::kPartitionsUnavailable.code, &Problem::code);
+  if (total == all.end()) return;
+  bool is_known = false, is_relevant = false;
+  for (const Topic& topic : session.image().topics_by_id) {
+    std::size_t count = 0;
+    for (const PartitionRecord& partition : topic.partitions())
+      count += partition.main == 0 ? 1 : 0;
+    if (count == 0) continue;
+    is_known = true;
+    is_relevant = is_relevant || topic.internal();
+    const std::string path = topic.name.path();
+    if (topic.internal() || (!wanted.empty() && path != wanted) ||
+        !session.access().shows(session, topic))
+      continue;
+    is_relevant = true;
+    if (total->effects.size() < kMaxNamed)
+      total->effects.push_back(fmt::format("Topic {} has {} without a main.",
+                                           short_topic_name(path), count_text(count, "partition")));
+  }
+  if (is_known && !is_relevant) all.erase(total);
+}
+
 ProblemReport visible_report(Session& session, const std::string& topic, ProblemReport report) {
   const TimeUs now_us = net::wall_time_us();
   std::erase_if(report.problems, [&](const Problem& one) {
     return !concerns_topic(one, topic) || !(is_problem_of_node(one) || shows_problem(session, one));
   });
   apply_mutes(report.problems, session.image(), now_us);
+  name_unavailable_topics(session, topic, report.problems);
   if (!shows_node_details(session)) {
     hide_node_details(report.problems);
     hide_foreign_discards(session, report.problems);

@@ -11,6 +11,7 @@
 #include "server/broker/calls/ask_mains.h"
 #include "server/broker/calls/follow.h"
 #include "server/broker/keys/partition_keys.h"
+#include "server/broker/loop/dropped.h"
 #include "server/broker/replica/holds.h"
 #include "server/broker/replica/mirror_problems.h"
 #include "server/broker/session/session.h"
@@ -144,10 +145,14 @@ void alter_topic(Admitted<Action::kTopicAlter> admitted, TopicAlteration change,
   if (!name) return done(std::unexpected(name.error()));
   change.name = std::move(*name);
   CoreLoop& here = admitted.loop();
+  auto before = here.image().find_topic(change.name);
   here.node().controller->alter_topic(
-      std::move(change),
-      [&here, done = std::move(done)](Result<std::shared_ptr<const Topic>> changed) mutable {
+      std::move(change), [&here, before, done = std::move(done)](
+                             Result<std::shared_ptr<const Topic>> changed) mutable {
         if (!changed) return done(std::unexpected(changed.error()));
+        if (before && before->effective.dedup_window_ms > 0 &&
+            before->partitions().size() < (*changed)->partitions().size())
+          report_moved_ids(here.node(), before->id, before->effective.dedup_window_ms);
         after_all_loops(
             here.node(), here, [&here, topic = *changed, done = std::move(done)]() mutable {
               const TopicId id = topic->id;

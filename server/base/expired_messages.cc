@@ -9,16 +9,13 @@
 #include "server/core/metadata/problem_mutes.h"
 
 namespace andyx::server {
-namespace {
 
-bool is_loss_accepted(const Image& image, const Topic& topic, const RetentionLoss& loss) {
+bool is_retention_loss_accepted(const Image& image, const Topic& topic, const RetentionLoss& loss) {
   Problem subject(problems::kRetentionLoss, {});
   subject.set_topic(topic);
   const ProblemMute mute = find_mute(image, subject.id());
   return mute.accepted_messages != 0 && std::cmp_less_equal(loss.last_us, mute.fingerprint);
 }
-
-}  // namespace
 
 void ExpiredMessages::set(TopicId topic, std::uint32_t partition, RetentionLoss loss) {
   const std::scoped_lock lock(mutex_);
@@ -36,7 +33,7 @@ Problems ExpiredMessages::list(const Image& image, NodeId self) {
     const auto& [id, index] = key;
     const auto topic = image.find_topic(id);
     if (index >= topic->partitions().size() || topic->partitions()[index].main != self ||
-        is_loss_accepted(image, *topic, loss))
+        is_retention_loss_accepted(image, *topic, loss))
       continue;
     const auto [found, is_new] = by_topic.try_emplace(id, problems::kRetentionLoss, "");
     if (is_new) found->second.set_topic(*topic);

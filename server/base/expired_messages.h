@@ -14,6 +14,9 @@
 
 namespace andyx::server {
 
+// Returns whether the topic's problem has been accepted since the latest deletion of this loss.
+bool is_retention_loss_accepted(const Image& image, const Topic& topic, const RetentionLoss& loss);
+
 class ExpiredMessages {
  public:
   void set(TopicId topic, std::uint32_t partition, RetentionLoss loss);

@@ -15,7 +15,8 @@ bool Incidents::Entry::has_ended(TimeUs now_us) const {
 bool Incidents::add(Incident incident) {
   const TimeUs now_us = net::wall_time_us();
   const std::scoped_lock lock(mutex_);
-  const auto [found, is_first] = entries_.try_emplace({incident.topic, incident.code});
+  const auto [found, is_first] =
+      entries_.try_emplace({incident.topic, incident.code, incident.cause});
   Entry& entry = found->second;
   const bool is_new = is_first || entry.has_ended(now_us);
   if (!is_new) incident.count += entry.incident.count;

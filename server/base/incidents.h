@@ -11,6 +11,7 @@
 #include <mutex>
 #include <optional>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "server/core/cluster/problem.h"
@@ -26,6 +27,7 @@ struct Incident {
 
   std::string_view code;  // of a ProblemKind, which outlives this
   TopicId topic = 0;      // 0: it concerns the node, and `describe` gets an empty topic
+  NodeId cause = 0;       // keeps the incidents that different nodes have caused apart
   std::uint64_t count = 1;
   std::uint64_t shown_for_ms = kHourMs;
   Describe describe;
@@ -48,7 +50,7 @@ class Incidents {
   };
 
   std::mutex mutex_;
-  std::map<std::pair<TopicId, std::string_view>, Entry> entries_;
+  std::map<std::tuple<TopicId, std::string_view, NodeId>, Entry> entries_;
 };
 
 }  // namespace andyx::server

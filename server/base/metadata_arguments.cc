@@ -50,7 +50,7 @@ void add_store_access(CLI::App& copy, MetadataStoreConfig& store) {
 }  // namespace
 
 std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const char* const* argv) {
-  using Command = MetadataArguments::Command;
+  using Kind = MetadataArguments::Command;
   MetadataArguments arguments;
   CLI::App app{"Restores, recovers or migrates the metadata of a node that is stopped.",
                "andyx-server metadata"};
@@ -143,14 +143,14 @@ std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const c
   } catch (const CLI::ParseError& error) {
     return std::unexpected(app.exit(error) == 0 ? 0 : 1);
   }
-  arguments.command = recover.parsed()       ? Command::kForceRecover
-                      : rejoin.parsed()      ? Command::kRejoin
-                      : fork.parsed()        ? Command::kFork
-                      : copied_back.parsed() ? Command::kCopiedBack
-                      : free_logs.parsed()   ? Command::kFreeKeptLogs
-                      : copy.parsed()        ? Command::kCopy
-                      : schema.parsed()      ? Command::kSchema
-                                             : Command::kRestore;
+  arguments.command = recover.parsed()       ? Kind::kForceRecover
+                      : rejoin.parsed()      ? Kind::kRejoin
+                      : fork.parsed()        ? Kind::kFork
+                      : copied_back.parsed() ? Kind::kCopiedBack
+                      : free_logs.parsed()   ? Kind::kFreeKeptLogs
+                      : copy.parsed()        ? Kind::kCopy
+                      : schema.parsed()      ? Kind::kSchema
+                                             : Kind::kRestore;
   return arguments;
 }
 

@@ -16,10 +16,11 @@ StorageTrouble hindrance(const storage::ShardStatus& status, const std::string& 
             "with --accept-data-loss, and check the disk (smartctl)"};
   }
   if (status.error == ErrorCode::kStorageFailed) {
-    return {"the storage in " + data_dir + " has stopped (" + status.state + ')',
-            "no acknowledged messages are lost; check the disk (dmesg, smartctl). "
-            "The node restarts automatically once the disk accepts writes again, or "
-            "you can restart it earlier"};
+    return {
+        "the storage in " + data_dir + " has stopped (" + status.state + ')',
+        "no acknowledged messages are lost if its files are intact; check the disk (dmesg, smartctl). "
+        "The node restarts automatically once the disk accepts writes again, or "
+        "you can restart it earlier"};
   }
   if (status.error == ErrorCode::kDiskFull) {
     return {"the disk of " + data_dir + " is full: only " + std::to_string(status.free_bytes) +

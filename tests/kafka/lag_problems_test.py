@@ -54,6 +54,25 @@ def test_a_group_is_judged_by_whether_its_commits_advance_each_partition(clocked
     assert listed_subscriptions(node) == {"kafka:rare": "no_consumer"}
 
 
+def test_consumers_that_commit_at_different_times_are_not_stuck(clocked: tuple[Node, Clock]) -> None:
+    node, clock = clocked
+    node.cli("topic", "create", "t", "--partitions", "2")
+    for partition in "0", "1":
+        node.cli("produce", "t", "--partition", partition, stdin="message\n" * 4)
+
+    def commit_offset(partition: int, offset: int, lag: int) -> None:
+        commit(node.kafka, "g", TopicPartition("t", partition, offset))
+        wait_for(lambda: metrics(node, "andyx_subscription_lag_messages", '"kafka:g"') == [lag], "the commit")
+
+    commit_offset(0, 1, lag=3)
+    clock.set_ahead(90)
+    commit_offset(1, 1, lag=6)
+    assert listed_subscriptions(node) == {}
+    clock.set_ahead(1_020)
+    commit_offset(1, 4, lag=3)
+    assert await_problem(node, "falling_behind", subscription="kafka:g")["partitions"] == [0]
+
+
 def test_a_tolerated_or_muted_lag_raises_no_alert(clocked: tuple[Node, Clock]) -> None:
     node, clock = clocked
     node.cli("produce", "t", stdin="first\nsecond\n")

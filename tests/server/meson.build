@@ -16,7 +16,6 @@ server_test_sources = files(
   'broker/subscription/due_index_test.cc',
   'broker/loop/filter_pace_test.cc',
   'core/partition/due_summary_test.cc',
-  'core/partition/dedup_memory_test.cc',
   'core/partition/dedup_window_test.cc',
   'core/partition/lost_messages_test.cc',
   'core/metadata/metadata_apply_test.cc',
@@ -141,6 +140,7 @@ core_suites = {
     'core/metadata/kafka_metadata_test.cc',
     'metadata/metadata_recovered_test.cc',
     'core/partition/traffic_meter_test.cc',
+    'core/partition/dedup_memory_test.cc',
   ],
   'group-core': [
     'core/group/assignors_test.cc',

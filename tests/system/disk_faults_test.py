@@ -9,7 +9,7 @@ import pytest
 from disks_test import note, replicas, replicas_after_writing, restart, stored, write
 from support.faulty_disk import FaultyDisk
 from support.nodes import Cluster, Node
-from support.problems import await_cleared, await_problem
+from support.problems import PROBLEMS, await_cleared, await_problem, with_code
 from support.waiting import wait_for
 
 
@@ -120,7 +120,8 @@ def test_a_disk_that_was_added_by_a_command_survives_a_restart(start_node: Calla
     restart(node, "--accept-data-loss")
     wait_for(lambda: "4 without a main" in note(node))
     assert f"cluster disk add 1 {added}" in note(node)
-    await_problem(node, "partitions_unavailable")
+    assert await_problem(node, "partitions_unavailable")["effects"] == ["Topic t has 4 partitions without a main."]
+    assert not with_code(node.http("GET", f"{PROBLEMS}?topic=other"), "partitions_unavailable")
     (tmp_path / "unmounted").rename(added)
     restart(node)
     await_cleared(node, "partitions_unavailable")

@@ -135,9 +135,11 @@ def test_a_loss_through_retention_survives_a_restart_until_it_is_accepted(server
     node.cli("problems", "accept", loss["id"])
     await_cleared(node, RETENTION_LOSS)
     delete_by_retention(node, "payments")
-    assert " 2 unacknowledged" in await_problem(node, RETENTION_LOSS, id=loss["id"])["summary"]
+    await_problem(node, RETENTION_LOSS, id=loss["id"], summary=loss["summary"])
     clock.set_ahead(DAY_S + 60)
     await_cleared(node, RETENTION_LOSS)
+    delete_by_retention(node, "payments")
+    await_problem(node, RETENTION_LOSS, id=loss["id"], summary=loss["summary"])
 
 
 def test_a_deleted_delayed_message_is_a_loss_without_subscriptions(servers: Servers) -> None:
@@ -170,3 +172,22 @@ def test_a_first_node_without_a_join_list_is_a_problem_once_it_has_company(tmp_p
     """
     in_own_network(script, tmp_path)
     assert re.findall(r"join_missing:\d+", (tmp_path / "before").read_text()) == ["join_missing:1"]
+
+
+def test_added_partitions_are_a_problem_for_one_deduplication_window(servers: Servers, tmp_path: Path) -> None:
+    node = servers.new_node()
+    clock = Clock(tmp_path / "clock", node)
+    node.start()
+    node.create_topic("plain", 2)
+    node.create_topic("orders", 2, "--set", "dedup-window-ms=600000")
+    for topic in "plain", "orders":
+        node.cli("topic", "alter", topic, "--partitions", "3")
+    (found,) = with_code(node.http("GET", PROBLEMS), "message_ids_moved")
+    assert found["topic"].endswith("/orders")
+    clock.set_ahead(601)
+    await_cleared(node, "message_ids_moved")
+
+
+def test_the_command_line_warns_of_a_message_without_its_id_header(node: Node, topic: str) -> None:
+    result = node.try_cli("produce", topic, "--input", "csv", "--message-id-header", "id", stdin="id,sum\n1,5\n2,7\n")
+    assert (result.returncode, result.stderr.count("has no header id")) == (0, 1)

@@ -86,6 +86,11 @@ Result<bool> ProduceInput::next(client::OutMessage& message) {
     --messages_;
     more = next_line(message);
   }
+  if (more && *more && !command_.message_id_header.empty() && !message.message_id && note_ &&
+      !std::exchange(has_warned_of_missing_id_, true))
+    note_(
+        "warning: " + place() + " has no header " + command_.message_id_header +
+        ", so it has no message id and is not deduplicated. With --input json, each line can have headers");
   if (encoder_.schema && more && *more && !client::is_null(message.payload))
     ANDYX_TRY(encode(message));
   return more;

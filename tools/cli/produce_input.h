@@ -71,6 +71,7 @@ class ProduceInput {
   bool rejects_conditions_ = false;
   bool has_warned_of_ambiguity_ = false;
   bool has_skipped_cancelled_ = false;
+  bool has_warned_of_missing_id_ = false;
 };
 
 // Whether every % of a --template is %i or %%.

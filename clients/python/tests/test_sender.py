@@ -268,3 +268,16 @@ async def test_an_idle_producer_renews_its_id_before_the_partition_forgets_it():
         owner.connection.answer(index, offset=index)
         owner.sender._last_progress -= idle_hours * 3_600
     assert owner.connection.sequences() == [(0, 0), (0, 1), (1, 0)]
+
+
+@coroutine
+async def test_an_invalid_message_does_not_make_an_earlier_batch_count_as_not_stored():
+    owner = Owner()
+    owner.send(b"0", b"1")
+    owner.reconnect()
+    owner.connection.refuse(0, "overloaded")
+    invalid = error("bad_argument", "")
+    invalid.duplicates = [(0, 0)]
+    owner.connection.sent[1][1](None, invalid)
+    assert owner.sender._entries[0].maybe_stored
+    assert owner.renewals == []

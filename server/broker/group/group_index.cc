@@ -28,7 +28,7 @@ std::string shown_member_name(GroupType type, const GroupMemberView& member) {
 }
 
 std::size_t indexed_bytes(const GroupOnTopic& group) {
-  return 320 + 2 * group.name.size() + 20 * group.offsets.size() + 200 * group.members.size();
+  return 320 + 2 * group.name.size() + 28 * group.offsets.size() + 200 * group.members.size();
 }
 
 std::string_view group_name_of(const GroupsByTopic::Group& group) { return group->name; }
@@ -46,6 +46,21 @@ TimeUs first_commit_us(const CommittedOffset& committed,
   return index && std::cmp_equal((*part)->offsets[*index], committed.offset)
              ? (*part)->advanced_us[*index]
              : committed.committed_us;
+}
+
+// Some clients commit only the partitions that have advanced.
+void share_commit_times(GroupOnTopic& group) {
+  for (const GroupOnTopic::Member& member : group.members) {
+    std::vector<std::size_t> indexes;
+    TimeUs latest_us = 0;
+    for (const std::uint32_t partition : member.partitions) {
+      const auto index = group.index_of(partition);
+      if (!index) continue;
+      indexes.push_back(*index);
+      latest_us = std::max(latest_us, group.consumer_committed_us[*index]);
+    }
+    for (const std::size_t index : indexes) group.consumer_committed_us[index] = latest_us;
+  }
 }
 
 }  // namespace
@@ -67,6 +82,7 @@ std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const Group
     on_topic.partitions.push_back(committed.of.partition);
     on_topic.offsets.push_back(static_cast<Offset>(committed.offset));
     on_topic.advanced_us.push_back(first_commit_us(committed, earlier));
+    on_topic.consumer_committed_us.push_back(committed.committed_us);
   }
   for (const GroupMemberView& member : group.members) {
     for (const AssignedTopic& assigned : member.assigned) {
@@ -85,6 +101,7 @@ std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const Group
     const auto topic = image.find_topic(id);
     if (!topic) continue;
     const GroupKey& key = group.key;
+    share_commit_times(on_topic);
     on_topic.topic = id;
     on_topic.is_foreign = key.name_space != component_of(topic->name);
     on_topic.is_share = group.type == GroupType::kShare;

@@ -39,9 +39,11 @@ struct GroupOnTopic {
   std::vector<std::uint32_t> partitions{};  // that have an offset, in ascending order
   std::vector<Offset> offsets{};
   std::vector<TimeUs> advanced_us{};  // of the earliest known commit of each of these offsets
+  // The latest commit of each of these partitions, or of another one of the same member.
+  std::vector<TimeUs> consumer_committed_us{};
   std::vector<Member> members{};
 
-  // Returns the position in `partitions`, `offsets` and `advanced_us`.
+  // Returns the position in `partitions`, and in the lists that correspond to it.
   std::optional<std::size_t> index_of(std::uint32_t partition) const;
   std::optional<Offset> offset_of(std::uint32_t partition) const;
 };

@@ -101,7 +101,10 @@ std::uint64_t group_stall_ms(const GroupOnTopic& group, std::uint32_t partition,
   const auto index = group.index_of(partition);
   if (!index) return 0;
   const TimeUs stored_us = net::wall_time_us() - static_cast<TimeUs>(age_ms * 1'000);
-  const TimeUs stall_us = group.committed_us - std::max(stored_us, group.advanced_us[*index]);
+  // The consumers of a group can commit at different times.
+  const TimeUs passed_us = std::max(group.consumer_committed_us[*index],
+                                    group.committed_us - (TimeUs{kLongCommitIntervalMs} * 1'000));
+  const TimeUs stall_us = passed_us - std::max(stored_us, group.advanced_us[*index]);
   return static_cast<std::uint64_t>(std::max<TimeUs>(stall_us, 0)) / 1'000;
 }
 

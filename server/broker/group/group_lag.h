@@ -34,8 +34,11 @@ std::string_view group_state(PartitionLog& partition, const GroupLag& lag, std::
 bool is_group_held_up(PartitionLog& partition, const GroupOnTopic& group, GroupLag lag,
                       std::uint64_t messages);
 
-// Returns for how long the group has kept committing on the topic while it left this partition's
-// oldest message, which is `age_ms` old, where it was. The time between commits does not count.
+// Some sinks commit only every few minutes.
+inline constexpr std::uint64_t kLongCommitIntervalMs = 900'000;
+
+// Returns for how long the partition's consumer has kept committing while it left the oldest
+// message, which is `age_ms` old, where it was. The time between commits does not count.
 std::uint64_t group_stall_ms(const GroupOnTopic& group, std::uint32_t partition,
                              std::uint64_t age_ms);
 

@@ -158,6 +158,7 @@ void DiscardWatch::follow_main(NodeId main) {
   };
   node.incidents.add({.code = problems::kMessagesAtRisk.code,
                       .topic = topic.id,
+                      .cause = former,
                       .shown_for_ms = Incident::kDayMs,
                       .describe = describe});
 }

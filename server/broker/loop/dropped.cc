@@ -31,6 +31,20 @@ void report_ignored_ids(const Node& node, TopicId topic, std::uint64_t messages)
                       .describe = describe});
 }
 
+void report_moved_ids(const Node& node, TopicId topic, std::uint64_t window_ms) {
+  const auto describe = [](const Topic& affected, std::uint64_t) {
+    return Problem{
+        problems::kMessageIdsMoved,
+        fmt::format(
+            "topic {} has got more partitions, so it does not recognize all earlier message ids",
+            affected.name.path())};
+  };
+  node.incidents.add({.code = problems::kMessageIdsMoved.code,
+                      .topic = topic,
+                      .shown_for_ms = window_ms,
+                      .describe = describe});
+}
+
 void report_ignored_delay(const Node& node, TopicId topic) {
   const auto describe = [](const Topic& affected, std::uint64_t) {
     return Problem{

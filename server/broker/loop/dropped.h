@@ -14,6 +14,7 @@ namespace andyx::server {
 struct Node;
 
 void report_ignored_ids(const Node& node, TopicId topic, std::uint64_t messages);
+void report_moved_ids(const Node& node, TopicId topic, std::uint64_t window_ms);
 void report_ignored_delay(const Node& node, TopicId topic);
 void report_skipped_without_schema(const Node& node, TopicId topic, const std::string& subscription,
                                    std::uint64_t messages);

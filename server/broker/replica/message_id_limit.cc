@@ -11,6 +11,9 @@ void Partition::limit_message_ids() {
   DedupWindow& window = core_.dedup();
   if (window.size() <= limits::kGuaranteedDedupIds && dedup_share_.is_empty()) return;
   Node& node = loop_.node();
+  // An idle partition would keep its share until the next call of expire_producers().
+  if (node.clock.is_trusted && core_.durable_offset() == core_.end_offset())
+    window.expire(net::wall_time_us());
   const std::size_t allowed =
       dedup_share_.resize(node.governor->dedup_memory(), topic_->name.tenant, window.size());
   const TimeUs now_us = std::max(net::wall_time_us(), core_.last_append_time_us());

@@ -152,7 +152,8 @@ void Retention::advance() {
   const Offset needed = soft_limit(), before = partition_.core().start_offset();
   const bool has_markers = partition_.reader().has_transactions();
   if (partition_.subscriptions().empty())
-    count_unsubscribed_delays(partition_, core_.start(needed));
+    count_unsubscribed_delays(partition_,
+                              std::min(core_.start(needed), partition_.core().stable_offset()));
   if (is_dead_letter_topic(partition_.topic_name()))
     advance_dead_letter_topic(needed);
   else

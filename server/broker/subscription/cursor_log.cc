@@ -337,6 +337,8 @@ void CursorLog::set_expired_dead_letters(ExpiredDeadLetters total) {
 }
 
 void CursorLog::add_retention_loss(std::uint64_t messages) {
+  if (is_retention_loss_accepted(loop_.image(), partition_.topic(), retention_loss_))
+    retention_loss_ = {};
   retention_loss_.add(messages, net::wall_time_us());
   loop_.node().expired.set(partition_.topic_id(), partition_.index(), retention_loss_);
   if (closed_ || !partition_.serving()) return;

@@ -127,6 +127,7 @@ std::string_view short_topic_name(std::string_view path) {
 }
 
 void merge_problems(Problems& all) {
+  constexpr std::size_t kMaxMergedEffects = 10;
   std::map<std::string, std::size_t> positions;
   for (Problem& one : std::exchange(all, {})) {
     const auto [position, is_new] = positions.try_emplace(one.id(), all.size());
@@ -135,6 +136,10 @@ void merge_problems(Problems& all) {
       continue;
     }
     Problem& first = all[position->second];
+    // Each node counts only the messages of its own partitions.
+    if (one.topic_id != 0 && one.messages > 0 && one.nodes != first.nodes &&
+        one.summary != first.summary && first.effects.size() < kMaxMergedEffects)
+      first.effects.push_back(as_sentence(one.summary));
     add_sorted(first.nodes, one.nodes);
     add_sorted(first.partitions, one.partitions);
     first.is_error = first.is_error || one.is_error;
@@ -154,7 +159,7 @@ void apply_mutes(Problems& all, const Image& image, TimeUs now_us) {
   }
   std::erase_if(all, [&image](const Problem& one) {
     const std::uint64_t accepted = find_mute(image, one.id()).accepted_messages;
-    return accepted != 0 && accepted == one.messages;
+    return has_exact_loss(one) && accepted != 0 && accepted == one.messages;
   });
 }
 

@@ -282,7 +282,7 @@ inline constexpr ProblemKind kRetentionLoss{
     .meaning =
         "Retention has deleted messages of a topic before they were acknowledged. The problem ends a day after the last deletion. If you accept it, it returns with the next one.",
     .remedy =
-        "Let the consumers catch up, or extend the retention. andyx-cli subscription describe shows the affected subscriptions, and topic describe shows deleted dead letters.",
+        "Let the consumers catch up, or extend the retention. andyx-cli subscription describe shows the affected subscriptions, and topic describe shows deleted dead letters. Then run andyx-cli problems accept with the id of this problem.",
     .is_loss = true,
     .is_logged = false,
     .former_code = kNodeNote.code};
@@ -490,9 +490,14 @@ inline constexpr ProblemKind kMessageIdsForgotten{
 inline constexpr ProblemKind kInvalidMessageTime{
     .code = "invalid_message_time",
     .meaning =
-        "The header andyx-expires or andyx-deliver-at of a message is malformed or implausible, so the message expires or is delivered at the wrong time.",
+        "The header andyx-expires or andyx-deliver-at of a message is malformed or implausible, so the message expires or is delivered at the wrong time. The problem ends an hour after the last such message.",
     .remedy =
         "Correct the producer. Both headers take a time in milliseconds since 1970, written in decimal digits."};
+inline constexpr ProblemKind kMessageIdsMoved{
+    .code = "message_ids_moved",
+    .meaning =
+        "A topic with a deduplication window has got more partitions, so a repeated message can go to a partition that does not know its id. The problem ends with that window.",
+    .remedy = "Do not repeat messages that were sent before the change."};
 inline constexpr ProblemKind kMessageIdsIgnored{
     .code = "message_ids_ignored",
     .meaning =
@@ -686,6 +691,7 @@ inline constexpr std::array kAll{&kNoController,
                                  &kPartitionerMismatch,
                                  &kMessageIdsForgotten,
                                  &kInvalidMessageTime,
+                                 &kMessageIdsMoved,
                                  &kMessageIdsIgnored,
                                  &kDelayIgnored,
                                  &kFilterLacksSchema,

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "common_generated.h"
+#include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
@@ -248,6 +249,7 @@ Outcome CreateTopicCommand::apply(Image& image, TimeUs time_us) const {
   add_partitions(image, topic, partitions, replication_factor, placement);
   const TopicId id = topic.id;
   put_topic(image, std::move(topic));
+  refresh_topics(image, {Level::kTopic, dead_letter_topic(name.path())});  // for its protection
   return {.status = {}, .result = id};
 }
 

@@ -8,6 +8,7 @@ under it; else the batches go on under a new identity.
 from __future__ import annotations
 
 import asyncio
+import itertools
 import struct
 from collections import deque
 from enum import Enum
@@ -345,7 +346,7 @@ class PartitionSender:
         nor a later one is stored.
         """
         if self._options.idempotent:
-            for one in self._entries:
+            for one in itertools.dropwhile(lambda each: each is not batch, self._entries):
                 one.maybe_stored = False
         self._failures = 0
         self._last_progress = self._last_answer

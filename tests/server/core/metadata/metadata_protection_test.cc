@@ -78,6 +78,17 @@ TEST_CASE("dead letters get only the protection of their source, also from a sna
   CHECK(shop.history.apply(DeleteTopicCommand{shop.history.image().find_topic(name)->id}).status);
 }
 
+TEST_CASE("a source that is created as protected also protects its existing dead letters") {
+  GuardedShop shop;
+  REQUIRE(shop.history.apply(RaiseFeatureLevelCommand{FeatureLevel::kVersion070, {{1, 1}}}).status);
+  const TopicName dead{"shop", "eu", "web", "refunds.dead"};
+  REQUIRE(shop.history.apply(CreateTopicCommand{dead, 1, 1, {1}}).status);
+  CreateTopicCommand source{{"shop", "eu", "web", "refunds"}, 1, 1, {1}};
+  source.config.settings = {{"protected", "true"}, {"protect-dead-letters", "true"}};
+  REQUIRE(shop.history.apply(source).status);
+  CHECK(shop.history.image().find_topic(dead)->effective.is_protected);
+}
+
 TEST_CASE("read-only suspends retention, and protected does not") {
   GuardedShop shop;
   const RetentionPolicy policy{10, 20, 30};

@@ -4,7 +4,7 @@
 
 #include "protocol/base/limits.h"
 
-namespace andyx::server {
+namespace andyx::server::dedup_memory_test {
 namespace {
 
 constexpr std::size_t kOwn = limits::kGuaranteedDedupIds;
@@ -35,4 +35,4 @@ TEST_CASE("tenants get equal parts of a full pool, however many partitions they 
 }
 
 }  // namespace
-}  // namespace andyx::server
+}  // namespace andyx::server::dedup_memory_test
