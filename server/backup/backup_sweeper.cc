@@ -7,6 +7,7 @@
 #include <mutex>
 #include <utility>
 #include <vector>
+#include "protocol/base/count_text.h"
 #include "protocol/base/try.h"
 #include "server/backup/catalog.h"
 #include "server/backup/sweep.h"
