@@ -204,7 +204,10 @@ Lagging with_own_problems(Lagging lagging, const Node& node, const std::string& 
   constexpr std::size_t kMaxProblemsOfNode = 500, kMaxRecorded = 100;
   for (Problem& one : own_problems(node)) {
     if (!topic.empty() && one.topic != topic) continue;
-    const bool is_raised_here = problem_kind(one.code).origin == ProblemOrigin::kNode;
+    const ProblemOrigin origin = problem_kind(one.code).origin;
+    // The cluster status has no problems of topics.
+    const bool is_raised_here =
+        origin == ProblemOrigin::kNode || (origin == ProblemOrigin::kCluster && !one.topic.empty());
     (is_raised_here ? lagging.problems : lagging.recorded).push_back(std::move(one));
   }
   lagging.omitted_problems = limit_problems(lagging.problems, kMaxProblemsOfNode);

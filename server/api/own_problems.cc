@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <cstdlib>
 #include <iterator>
+#include <map>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "server/api/listener_problems.h"
 #include "server/backup/backups.h"
 #include "server/broker/disks/disk_reports.h"
@@ -40,6 +42,24 @@ void add_disk_problems(const Node& node, Problems& all) {
         fmt::format("node {} could not erase all deleted messages: {}", id, erasure_error));
     found.nodes = {id};
     found.tenant = kOperatorsOnly;
+  }
+}
+
+// The metadata still lists this node as the main of these partitions.
+void add_unavailable_topics(const Node& node, const Image& image, Problems& all) {
+  std::map<std::string, std::size_t> counts;
+  for (std::string& path : unavailable_partitions(node)) ++counts[std::move(path)];
+  for (const auto& [path, count] : counts) {
+    const auto topic = image.topic_named(path);
+    if (!topic) continue;
+    Problem& found = all.emplace_back(
+        problems::kPartitionsUnavailable,
+        fmt::format("topic {} has {} on an offline disk of node {}", short_topic_name(path),
+                    count_text(count, "partition"), node.config.node_id),
+        "The operator of the cluster must repair or replace that disk.");
+    found.set_topic(**topic);
+    found.nodes = {node.config.node_id};
+    found.subject = std::to_string(node.config.node_id);
   }
 }
 
@@ -140,6 +160,7 @@ Problems own_problems(const Node& node) {
   }
   std::ranges::move(node.expired.list(*image, node.config.node_id), std::back_inserter(polled));
   add_disk_problems(node, polled);
+  add_unavailable_topics(node, *image, polled);
   add_clock_problem(node, polled);
   add_certificate_problem(node, polled);
   add_connection_problem(node, polled);

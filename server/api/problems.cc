@@ -30,7 +30,8 @@ constexpr std::uint64_t kMaxMuteMs = 90 * 86'400'000ULL;
 bool concerns_topic(const Problem& one, const std::string& topic) {
   return topic.empty() || one.topic == topic || one.code == problems::kNodeSilent.code ||
          one.code == problems::kUnderReplicated.code || is_problem_of_node(one) ||
-         (one.is_error && problem_kind(one.code).origin == ProblemOrigin::kCluster);
+         (one.is_error && one.topic.empty() &&
+          problem_kind(one.code).origin == ProblemOrigin::kCluster);
 }
 
 // Leaves only the messages that failovers have discarded from the topics that the session may see.
@@ -49,13 +50,23 @@ void hide_foreign_discards(const Session& session, Problems& all) {
   if (messages == 0) all.erase(total);
 }
 
-// Names the topics with unavailable partitions that the session may see and has asked for. The
-// problem remains for an internal topic, on which all others depend.
+// Adds the topics without a main that the session may see and has asked for to the cluster's total,
+// or removes the total if there are none. It remains for an internal topic, on which all others
+// depend. The partitions on offline disks have their own problems, except on nodes before 0.7.0.
 void name_unavailable_topics(const Session& session, const std::string& wanted, Problems& all) {
   constexpr std::size_t kMaxNamed = 10;
-  const auto total = std::ranges::find(all, problems::kPartitionsUnavailable.code, &Problem::code);
+  const auto is_unavailable = [](const Problem& one) {
+    return one.code == problems::kPartitionsUnavailable.code;
+  };
+  const auto total = std::ranges::find_if(
+      all, [&](const Problem& one) { return is_unavailable(one) && one.topic.empty(); });
   if (total == all.end()) return;
-  bool is_known = false, is_relevant = false;
+  bool is_known = std::ranges::count_if(all, is_unavailable) > 1;
+  bool is_relevant =
+      session.image().feature_level < FeatureLevel::kVersion070 ||
+      std::ranges::any_of(
+          all,
+          [&](const Problem& one) { return is_unavailable(one) && one.tenant == kOperatorsOnly; });
   for (const Topic& topic : session.image().topics_by_id) {
     std::size_t count = 0;
     for (const PartitionRecord& partition : topic.partitions())
@@ -77,11 +88,11 @@ void name_unavailable_topics(const Session& session, const std::string& wanted, 
 
 ProblemReport visible_report(Session& session, const std::string& topic, ProblemReport report) {
   const TimeUs now_us = net::wall_time_us();
+  name_unavailable_topics(session, topic, report.problems);
   std::erase_if(report.problems, [&](const Problem& one) {
     return !concerns_topic(one, topic) || !(is_problem_of_node(one) || shows_problem(session, one));
   });
   apply_mutes(report.problems, session.image(), now_us);
-  name_unavailable_topics(session, topic, report.problems);
   if (!shows_node_details(session)) {
     hide_node_details(report.problems);
     hide_foreign_discards(session, report.problems);

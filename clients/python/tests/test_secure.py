@@ -153,7 +153,7 @@ async def test_clients_continue_when_their_token_file_is_renewed_late(tmp_path):
                     CLI, "--server", server.address, "--token-file", file, *consume, stdout=-1
                 )
                 assert await cli.stdout.readline() == b"before\n"
-                consumer = await client.subscribe("t", "python", start=andyx.LATEST)
+                consumer = await client.subscribe("t", "python", start="latest")
                 write_token(-100)
                 server.stop()
                 server.start()

@@ -69,8 +69,13 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
                                 std::span<const OffsetRange> ranges, std::uint64_t delay_us,
                                 Now now, std::string_view reason) {
   const std::vector<OffsetRange> merged = merge_if_overlapping(ranges);
+  const std::span<const OffsetRange> given = ranges;
   if (!merged.empty()) ranges = merged;
-  if (auto fits = check_answer(stream, kind, ranges, delay_us); !fits) return fits;
+  if (auto fits = check_answer(stream, kind, ranges, delay_us); !fits) {
+    // The error is that of the first wrong range in the order of the request.
+    Status first = check_answer(stream, kind, given, delay_us);
+    return first ? fits : first;
+  }
   Stream& from = *streams_.find(stream);
   if (from.retired && !is_final(kind)) return {};
   const std::uint64_t held_before = from.held;

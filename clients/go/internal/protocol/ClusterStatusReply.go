@@ -412,8 +412,28 @@ func (rcv *ClusterStatusReply) MutateAutomaticDemotion(n bool) bool {
 	return rcv._tab.MutateBoolSlot(62, n)
 }
 
+func (rcv *ClusterStatusReply) Problems(obj *ProblemInfo, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(64))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *ClusterStatusReply) ProblemsLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(64))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func ClusterStatusReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(30)
+	builder.StartObject(31)
 }
 func ClusterStatusReplyAddClusterId(builder *flatbuffers.Builder, clusterId flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(clusterId), 0)
@@ -516,6 +536,12 @@ func ClusterStatusReplyAddUpgradeHeld(builder *flatbuffers.Builder, upgradeHeld 
 }
 func ClusterStatusReplyAddAutomaticDemotion(builder *flatbuffers.Builder, automaticDemotion bool) {
 	builder.PrependBoolSlot(29, automaticDemotion, false)
+}
+func ClusterStatusReplyAddProblems(builder *flatbuffers.Builder, problems flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(30, flatbuffers.UOffsetT(problems), 0)
+}
+func ClusterStatusReplyStartProblemsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
 }
 func ClusterStatusReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -303,7 +303,32 @@ class ClusterStatusReply(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-def ClusterStatusReplyStart(builder): builder.StartObject(30)
+    # ClusterStatusReply
+    def Problems(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(64))
+        if o != 0:
+            x = self._tab.Vector(o)
+            x += flatbuffers.number_types.UOffsetTFlags.py_type(j) * 4
+            x = self._tab.Indirect(x)
+            from andyx.protocol.ProblemInfo import ProblemInfo
+            obj = ProblemInfo()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+    # ClusterStatusReply
+    def ProblemsLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(64))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # ClusterStatusReply
+    def ProblemsIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(64))
+        return o == 0
+
+def ClusterStatusReplyStart(builder): builder.StartObject(31)
 def Start(builder):
     return ClusterStatusReplyStart(builder)
 def ClusterStatusReplyAddClusterId(builder, clusterId): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(clusterId), 0)
@@ -408,6 +433,12 @@ def AddUpgradeHeld(builder, upgradeHeld):
 def ClusterStatusReplyAddAutomaticDemotion(builder, automaticDemotion): builder.PrependBoolSlot(29, automaticDemotion, 0)
 def AddAutomaticDemotion(builder, automaticDemotion):
     return ClusterStatusReplyAddAutomaticDemotion(builder, automaticDemotion)
+def ClusterStatusReplyAddProblems(builder, problems): builder.PrependUOffsetTRelativeSlot(30, flatbuffers.number_types.UOffsetTFlags.py_type(problems), 0)
+def AddProblems(builder, problems):
+    return ClusterStatusReplyAddProblems(builder, problems)
+def ClusterStatusReplyStartProblemsVector(builder, numElems): return builder.StartVector(4, numElems, 4)
+def StartProblemsVector(builder, numElems):
+    return ClusterStatusReplyStartProblemsVector(builder, numElems)
 def ClusterStatusReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return ClusterStatusReplyEnd(builder)
