@@ -121,6 +121,7 @@ def test_a_disk_that_was_added_by_a_command_survives_a_restart(start_node: Calla
     wait_for(lambda: "4 without a main" in note(node))
     assert f"cluster disk add 1 {added}" in note(node)
     await_problem(node, "partitions_unavailable", topic="andyx://default/default/default/t")
+    node.create_topic("other")
     assert not with_code(node.http("GET", f"{PROBLEMS}?topic=other"), "partitions_unavailable")
     (tmp_path / "unmounted").rename(added)
     restart(node)
