@@ -61,7 +61,8 @@ void name_unavailable_topics(const Session& session, const std::string& wanted, 
   const auto total = std::ranges::find_if(
       all, [&](const Problem& one) { return is_unavailable(one) && one.topic.empty(); });
   if (total == all.end()) return;
-  bool is_known = std::ranges::count_if(all, is_unavailable) > 1;
+  // If a topic is wanted, the nodes have left out the problems of all others.
+  bool is_known = !wanted.empty() || std::ranges::count_if(all, is_unavailable) > 1;
   bool is_relevant =
       session.image().feature_level < FeatureLevel::kVersion070 ||
       std::ranges::any_of(
