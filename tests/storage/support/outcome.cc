@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
@@ -26,9 +27,10 @@ std::optional<Offset> count_lost(StorageShard& shard, LogId log, const Expected&
       std::fprintf(stderr, "read: %s\n", error.message.c_str());
       return std::nullopt;
     }
-    // It begins somewhere behind `from`.
+    // It can have been merged with the range that ends at `from`, which is already counted.
     for (const LostStretch& stretch : shard.lost()) {
-      if (stretch.log == log && stretch.to == error.go_on_at) lost += stretch.to - stretch.from;
+      if (stretch.log == log && stretch.to == error.go_on_at)
+        lost += stretch.to - std::max(stretch.from, from);
     }
     from = error.go_on_at;
   }
