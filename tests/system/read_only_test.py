@@ -123,10 +123,15 @@ def test_a_protected_topic_loses_nothing_when_it_becomes_writable(servers: Serve
     wait_for(lambda: node.partitions(guarded)[0]["start_offset"] == 1, "the end of the new period")
 
 
-def test_the_command_line_expects_no_loss_in_a_protected_topic(node: Node, topic: str) -> None:
+def test_the_command_line_expects_no_loss_in_a_protected_topic(start_node: Callable[..., Node], tmp_path: Path) -> None:
+    node, topic = start_node(), "t"
+    clock = Clock(tmp_path / "clock", node)
+    clock.set_ahead(-2 * HOUR_S)
+    node.restart()
     node.create_topic(topic)
     node.cli("produce", topic, "old")
-    node.cli("topic", "alter", topic, "--set", "read-only=true", "--retention", "1ms")
+    clock.set_ahead(0)
+    node.cli("topic", "alter", topic, "--set", "read-only=true", "--retention", "1h")
     assert asks_first(node, "topic", "settings", topic, "--set", "read-only=")
     node.cli("topic", "settings", topic, "--set", "protected=true")
     assert not asks_first(node, "topic", "settings", topic, "--set", "read-only=")
