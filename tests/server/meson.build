@@ -284,7 +284,7 @@ if with_injected_faults
       'core/transaction/simulation_test.cc',
     ),
     override_options: test_options,
-    dependencies: [faulty_core_dep, sim_kit_dep, doctest])
+    dependencies: [faulty_core_dep, auth_dep, sim_kit_dep, doctest])
   test('core-faulty', core_faulty_tests, suite: 'faulty', timeout: 300)
 endif
 
