@@ -48,12 +48,12 @@ def sized(data: bytes) -> bytes:
     return varint(len(data)) + data
 
 
-def batch(value: bytes, producer: int = NO_PRODUCER, sequence: int = 0, count: int = 1) -> bytes:
-    """Returns a batch of `count` records. All records have the same key."""
+def batch(value: bytes, producer: int = NO_PRODUCER, sequence: int = 0) -> bytes:
+    """Returns a batch of one record. All records have the same key."""
     identity = (-1, -1, -1) if producer == NO_PRODUCER else (producer, 0, sequence)
     time_ms = now_ms()
-    records = b"".join(sized(bytes(2) + varint(index) + sized(b"k") + sized(value) + b"\0") for index in range(count))
-    body = pack(">hiqqqhii", 0, count - 1, time_ms, time_ms, *identity, count) + records
+    record = sized(bytes(3) + sized(b"k") + sized(value) + b"\0")
+    body = pack(">hiqqqhii", 0, 0, time_ms, time_ms, *identity, 1) + record
     return pack(">qiibI", 0, len(body) + 9, -1, 2, crc32c(body)) + body
 
 

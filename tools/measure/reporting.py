@@ -2,7 +2,6 @@
 
 import json
 import pathlib
-import statistics
 import subprocess
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -45,14 +44,6 @@ def markdown_of_columns(columns: Mapping[str, Mapping[str, str]]) -> str:
     """Returns a table with a row for each name that any column has."""
     names = dict.fromkeys(name for column in columns.values() for name in column)
     return markdown(["", *columns], ([name, *(each.get(name, "-") for each in columns.values())] for name in names))
-
-
-def print_medians(rounds: Sequence[Mapping[str, float]]) -> None:
-    """Prints the median and the range of each figure. A figure is a ratio, unless its name ends in /s."""
-    for name in rounds[0]:
-        values = [figures[name] for figures in rounds]
-        style = ",.0f" if name.endswith("/s") else ".2f"
-        print(f"{name:48}{statistics.median(values):>12{style}}  ({min(values):{style}} to {max(values):{style}})")
 
 
 def svg(width: int, height: int, elements: Iterable[str]) -> str:

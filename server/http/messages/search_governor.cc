@@ -7,7 +7,7 @@
 namespace andyx::server::http {
 namespace {
 
-// The share of a busy node's time that searches get. tools/search-benchmark shows its effect.
+// The share of a busy node's time that searches get.
 constexpr std::uint64_t kBusyPercentPerCore = 3;
 // A node is busy if it stores at least this much.
 constexpr double kBusyBytesPerSecond = 2e6, kBusySyncsPerSecond = 200;

@@ -46,23 +46,18 @@ func withKeys(run func(context.Context, *options, keyStore) (result, error)) act
 	}
 }
 
-// appendKey appends the name of a key. An odd factor keeps the names distinct, and scatters their order.
-func appendKey(to []byte, number uint64) []byte {
+// keyOf returns the name of a key. An odd factor keeps the names distinct, and scatters their order.
+func keyOf(number uint64) string {
 	var scattered [8]byte
 	binary.BigEndian.PutUint64(scattered[:], number*0x9e3779b97f4a7c15)
-	return hex.AppendEncode(to, scattered[:])
-}
-
-func keyOf(number uint64) string { return string(appendKey(make([]byte, 0, 16), number)) }
-
-func stamp(value []byte, number, generation uint64) []byte {
-	binary.BigEndian.PutUint64(value, number)
-	binary.BigEndian.PutUint64(value[8:], generation)
-	return value
+	return hex.EncodeToString(scattered[:])
 }
 
 func valueOf(o *options, number, generation uint64) []byte {
-	return stamp(make([]byte, o.size), number, generation)
+	value := make([]byte, o.size)
+	binary.BigEndian.PutUint64(value, number)
+	binary.BigEndian.PutUint64(value[8:], generation)
+	return value
 }
 
 // getExpected returns the version of a key, or an error unless it has the value of this generation.

@@ -8,8 +8,7 @@
 // With read, which only andyx supports, all partitions are read concurrently without a subscription.
 //
 // The other actions use -keys keys, on andyx or nats. With key-fill, the callers write each key once. With key-get, they
-// get random keys. With key-put and key-put-plain, each updates its own keys, with or without a condition. For
-// tools/measure/key-benchmark, key-load publishes further keys in bulk, and key-indexed counts the indexed messages.
+// get random keys. With key-put and key-put-plain, each updates its own keys, with or without a condition.
 package main
 
 import (
@@ -59,7 +58,6 @@ type action func(context.Context, *options, []connection) (result, error)
 var actions = map[string]action{
 	"call": call, "fill": fill, "work": work, "read": read,
 	"key-fill": withKeys(fillKeys), "key-get": withKeys(getKeys), "key-put": putKeys(true), "key-put-plain": putKeys(false),
-	"key-load": loadKeys, "key-indexed": countIndexed,
 }
 
 // timeoutMargin is the time that a run may take in addition to its duration.
@@ -84,7 +82,7 @@ func main() {
 	flag.Parse()
 	connect, action := systems[flag.Arg(0)], actions[flag.Arg(1)]
 	if connect == nil || action == nil || min(o.port, o.connections, o.callers, o.size) < 1 || o.messages < 1 || o.duration <= 0 {
-		log.Fatal("usage: compare-clients -port PORT [FLAGS] andyx|andyx-http|nats|rabbitmq call|fill|work|read|key-fill|key-get|key-put|key-put-plain|key-load|key-indexed; numbers must be positive")
+		log.Fatal("usage: compare-clients -port PORT [FLAGS] andyx|andyx-http|nats|rabbitmq call|fill|work|read|key-fill|key-get|key-put|key-put-plain; numbers must be positive")
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), o.duration+timeoutMargin)
