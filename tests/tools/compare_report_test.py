@@ -2,17 +2,26 @@
 """Medians, ratios, table and plot of tools/compare, and what Iggy's load generator is asked and reports, from
 runs that were never made."""
 
+import collections
 import pathlib
 import sys
 import unittest
+import unittest.mock
 import xml.etree.ElementTree
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools" / "measure"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools" / "support"))
+import compare_chart as chart  # noqa: E402
+import compare_cloud as cloud  # noqa: E402
 import compare_iggy as iggy  # noqa: E402
+import compare_ordinary as ordinary  # noqa: E402
+import compare_peers as peers  # noqa: E402
 import compare_perf_test as perf_test  # noqa: E402
 import compare_production as production  # noqa: E402
 import compare_report as report  # noqa: E402
 import compare_workloads as workloads  # noqa: E402
+import disk  # noqa: E402
+import performance_chart  # noqa: E402
 from reporting import Failed  # noqa: E402
 
 
@@ -142,6 +151,76 @@ class CompareProduction(unittest.TestCase):
         self.assertEqual(perf_test.consumer_intervals(progress), [(1, 4), (500, 0.5)])
         self.assertFalse(perf_test.consumer_timed_out(progress))
         self.assertTrue(perf_test.consumer_timed_out(progress + warning))
+
+
+class CompareOrdinary(unittest.TestCase):
+    def test_a_load_keeps_its_own_rate_and_duration(self) -> None:
+        work, = workloads.select(["steady"], nodes=1, seconds=2, messages=50, rate=100)
+        self.assertEqual((work.rate, work.seconds), (10_000, 60))
+        work, = workloads.select(["steady"], nodes=1, seconds=2, messages=50, rate=100, ordinary_seconds=3)
+        self.assertEqual(work.seconds, 3)
+
+    def test_every_load_lasts_until_the_page_cache_is_written_back(self) -> None:
+        for work in workloads.WORKLOADS:
+            if work.kind == workloads.Kind.ORDINARY:
+                self.assertGreaterEqual(work.seconds, disk.DEFAULT_DIRTY_EXPIRY_S, work.name)
+
+    def test_each_disk_has_its_own_servers_and_its_own_backlog(self) -> None:
+        selected = workloads.select(["publish-100", "replay"], 3, 10, None, 100, disks=["local", "cloud"])
+        self.assertEqual([(work.title, work.setup) for work in selected],
+                         [("publish-100-r3", "plain"), ("60MB-r3", "local"), ("60MB-r3-cloud", "cloud"),
+                          ("replay-r3", "local"), ("replay-r3-cloud", "cloud")])
+
+    def test_other_workloads_never_pass_for_results_of_the_cloud_disk(self) -> None:
+        self.assertEqual(workloads.select(["publish-100"], 1, 10, None, 100, disks=["cloud"]), [])
+
+    def test_the_costs_omit_compiling_and_include_the_writes_after_the_measurement(self) -> None:
+        first = ordinary.Sample(100, 50, {"7": 20}, collections.Counter(writes=1000, written_bytes=10**9))
+        last = ordinary.Sample(110, 58, {"7": 22, "8": 1}, collections.Counter(writes=4000, written_bytes=11 * 10**8))
+        found = ordinary.figures({"messages": 100_000, "stored": 180_000}, 1000, first, last, written_bytes=450_000_000)
+        self.assertEqual([found[name] for name in ("cpu_cores", "write_factor", "device_writes_per_s",
+                                                   "device_written_mb_per_s", "device_reads_per_s", "replay_mb_per_s")],
+                         [0.5, 2.5, 300, 10, 0, None])
+
+    def test_a_flush_is_not_a_write_and_old_kernels_have_fewer_counters(self) -> None:
+        self.assertEqual(disk.parse_traffic("5 0 8 0 70 0 16 0 0 0 0 1 0 2 0 30 0\n"),
+                         {"reads": 5, "read_bytes": 4096, "writes": 40, "written_bytes": 8192, "discarded_bytes": 1024})
+        self.assertEqual(disk.parse_traffic("5 0 8 0 70 0 16 0 0 0 0\n")["writes"], 70)
+
+    def test_the_table_has_medians_and_shows_a_round_with_a_stall(self) -> None:
+        runs = [run("Peer", 10_000.0, workload="steady", p50_ms=8, p99_ms=p99, cpu_cores=cores, device_writes_per_s=40)
+                for p99, cores in ((24, 0.8), (837, 1.0), (28, 0.9))]
+        self.assertEqual(report.ordinary_table(report.summarize([*runs, run("Peer", 1.0)])).splitlines()[3:],
+                         ["| steady | Peer | 10 k | 8 | 28 | 0.9 | 2 | 40 | - | - | - | 24, 837, 28 |"])
+
+    def test_the_cloud_disk_says_what_the_machine_lacks(self) -> None:
+        for user, lacking in ((1000, "root"), (0, "/dev/fuse")):
+            with unittest.mock.patch("os.geteuid", return_value=user), unittest.mock.patch("os.access", return_value=False):
+                self.assertRaisesRegex(Failed, lacking, cloud.build, pathlib.Path("unused"))
+
+
+class CompareChart(unittest.TestCase):
+    def test_it_has_every_bar_of_the_readme(self) -> None:
+        self.assertLessEqual({label for label, *_ in performance_chart.BARS}, {bar.label for bar in chart.BARS})
+
+    def test_its_options_measure_both_sides_of_every_bar(self) -> None:
+        works = workloads.select(chart.OPTIONS["workloads"], 1, 30, None, 100, disks=chart.OPTIONS["disks"])
+        measured = {(work.title, contestant.name) for system in peers.SYSTEMS for contestant in system.contestants
+                    if contestant.key in chart.OPTIONS["contestants"] and contestant.nodes == 1
+                    for work in works if work.kind in contestant.kinds and work.protocol in ("", system.protocol)}
+        self.assertLessEqual({(bar.workload, name) for bar in chart.BARS for name in (bar.ours, bar.theirs)}, measured)
+
+    def test_a_ratio_above_one_favors_andy_x_and_a_missing_bar_is_shown(self) -> None:
+        runs = [run(name, rate, workload=workload, p99_ms=p99) for workload in ("publish-100", "steady")
+                for name, rate, p99 in ((report.KAFKA_REFERENCE, 300.0, 10), (chart.KAFKA, 100.0, 20))]
+        text = chart.table(report.summarize(runs))
+        self.assertIn("| Bulk publishing | messages/s | 300 | Apache Kafka | 100 | 3.00 × |", text)
+        self.assertIn("| Ordinary load, p99 | ms | 10 | Apache Kafka | 20 | 2.00 × |", text)
+        self.assertIn("| Bulk publishing, against Iggy | messages/s | - | Apache Iggy, fsync | - | - |", text)
+
+    def test_the_limit_of_a_backlog_does_not_shorten_its_reading(self) -> None:
+        writer, reader = workloads.select(["consume-100"], 1, 30, None, 100, backlog_bytes=10**6)
+        self.assertEqual((writer.messages, reader.messages), (10_000, workloads.UNLIMITED_MESSAGES))
 
 
 class CompareIggy(unittest.TestCase):

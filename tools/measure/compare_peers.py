@@ -19,6 +19,7 @@ import time
 import typing
 
 import compare_iggy
+import compare_ordinary
 import compare_perf_test
 from compare_production import Production
 from compare_report import KAFKA_REFERENCE
@@ -86,10 +87,16 @@ def await_all(servers: list[Server]) -> None:
     try:
         for server in servers:
             server.wait_ready()
-    except Failed:
+    except BaseException:
         for server in servers:
             server.stop()
         raise
+
+
+def data_directories(contestant: Contestant, directory: pathlib.Path) -> list[pathlib.Path]:
+    """Returns the directory under which each node of Andy X or Kafka stores its data."""
+    data = directory / "data"
+    return [data] if contestant.nodes == 1 else [data / f"node-{each + 1}" for each in range(contestant.nodes)]
 
 
 def deploy(tools: typing.Any, contestant: Contestant, directory: pathlib.Path) -> Node | Cluster:
@@ -99,11 +106,13 @@ def deploy(tools: typing.Any, contestant: Contestant, directory: pathlib.Path) -
         options += ["--busy-poll-us", "0"]
     if contestant.variant == "paced":
         options += ["--sync-interval-us", "1000"]
+    if contestant.variant == "unsorted":
+        options += ["--sort-batches", "false"]
     if contestant.tls:
         options += contestant.tls.andyx_options()
     if contestant.nodes == 1:
         return Node(tools, directory, *options)
-    return Cluster([Node(tools, directory / "data" / f"node-{each + 1}", *options) for each in range(contestant.nodes)])
+    return Cluster([Node(tools, each, *options) for each in data_directories(contestant, directory)])
 
 
 class System:
@@ -181,6 +190,10 @@ class System:
 
     def run_scenario(self, server: typing.Any, name: str, work: Work) -> Result:
         """Runs a scenario of tools/measure/compare_kafka, which verifies its own result."""
+        raise NotImplementedError
+
+    def run_ordinary(self, server: typing.Any, name: str, work: Work, lead_in_s: float, backlog: str = "") -> Result:
+        """Runs an ordinary load on a new topic, and replays the topic `backlog` meanwhile if one is given."""
         raise NotImplementedError
 
     def fill(self, server: typing.Any, name: str, work: Work, stored: int) -> int:
@@ -454,7 +467,8 @@ class KafkaProtocol(System):
 
     protocol = "kafka"
     one_node_kinds = BULK | (KAFKA_ONLY - PRODUCTION) | {Kind.COLD, Kind.REPLAY}
-    cluster_kinds = PRODUCTION | {Kind.END_TO_END}  # tools/measure/compare_load does not route requests to leaders
+    # tools/measure/compare_load does not route requests to leaders.
+    cluster_kinds = PRODUCTION | {Kind.END_TO_END, Kind.ORDINARY}
 
     def jars_folder(self) -> pathlib.Path:
         return pathlib.Path(self.tools.programs.get("kafka") or
@@ -509,11 +523,18 @@ class KafkaProtocol(System):
         return self.counted(result, work, work.messages, result["messages"])
 
     def run_scenario(self, server: typing.Any, name: str, work: Work) -> Result:
+        return dict(json.loads(run(self.scenario_command(server, name, work))))
+
+    def run_ordinary(self, server: typing.Any, name: str, work: Work, lead_in_s: float, backlog: str = "") -> Result:
+        command = [*self.scenario_command(server, name, work), f"-groups={work.groups}", f"-commit={work.commits}",
+                   f"-lead-in={lead_in_s:.3f}s", f"-replay={backlog}"]
+        return compare_ordinary.Ordinary(server, server.data_directories).measure(command, work)
+
+    def scenario_command(self, server: typing.Any, name: str, work: Work) -> list[str]:
         flags = {"scenario": work.kind.value, "port": server.port, "name": name, "partitions": work.partitions,
                  "replicas": work.nodes, "clients": work.connections, "size": work.size, "rate": work.rate,
                  "turn": work.turn, "messages": work.messages, "duration": f"{work.seconds:.3f}s"}
-        program = self.tools.go_program("compare_kafka")
-        return dict(json.loads(run([program, *(f"-{key}={value}" for key, value in flags.items())])))
+        return [self.tools.go_program("compare_kafka"), *(f"-{key}={value}" for key, value in flags.items())]
 
 
 class AndyXKafka(KafkaProtocol):
@@ -524,7 +545,9 @@ class AndyXKafka(KafkaProtocol):
     contestants: tuple[Contestant, ...] = (
         Contestant(KAFKA_REFERENCE, key, "fsync before each acknowledgement", True, kinds=KafkaProtocol.one_node_kinds),
         Contestant(KAFKA_REFERENCE, key, "fsync on all replicas before each acknowledgement", True, 3,
-                   kinds=KafkaProtocol.cluster_kinds))
+                   kinds=KafkaProtocol.cluster_kinds),
+        Contestant(f"{KAFKA_REFERENCE}, no sorting", key, "fsync before each acknowledgement", True, variant="unsorted",
+                   kinds=frozenset({Kind.ORDINARY})))
 
     def find(self) -> str:
         return str(AndyX(self.tools).find())
@@ -550,7 +573,7 @@ class BaselineKafka(AndyXKafka):
 
     key = "baseline-kafka"
     contestants = tuple(dataclasses.replace(each, name="Andy X, baseline, Kafka protocol", system="baseline-kafka")
-                        for each in AndyXKafka.contestants)
+                        for each in AndyXKafka.contestants if not each.variant)
 
     def find(self) -> str:
         baseline = Baseline(self.tools)
@@ -602,7 +625,8 @@ class Kafka(KafkaProtocol):
             lines = [f"listeners={listener}://{HOST}:{port},CONTROLLER://{HOST}:{controller}",
                      f"advertised.listeners={listener}://{HOST}:{port}", "process.roles=broker,controller",
                      f"node.id={node}", f"controller.quorum.voters={voters}",
-                     "controller.listener.names=CONTROLLER", f"log.dirs={directory}/data/{node}"]
+                     "controller.listener.names=CONTROLLER",
+                     f"log.dirs={data_directories(contestant, directory)[node - 1]}"]
             if contestant.nodes == 1:
                 lines += [f"{key}=1" for key in KAFKA_INTERNAL_REPLICAS]
             if contestant.fsync:

@@ -14,6 +14,10 @@ KAFKA_REFERENCE = "Andy X, Kafka protocol"
 COLD_COLUMNS = {"read_factor": "read from disk / payload", "device_mb_per_s": "device, MB/s",
                 "device_share": "of the device's rate", "replay_mb_per_s": "replay, MB/s",
                 "undisturbed_share": "of the undisturbed rate"}
+ORDINARY_COLUMNS = {"messages_per_s": "events/s", "p50_ms": "p50, ms", "p99_ms": "p99, ms", "cpu_cores": "CPU, cores",
+                    "write_factor": "device bytes / payload", "device_writes_per_s": "writes/s",
+                    "device_written_mb_per_s": "written, MB/s", "device_reads_per_s": "reads/s",
+                    "replay_mb_per_s": "replay, MB/s"}
 PRODUCTION_FIELDS = ("memory_bytes", "warm_up_rates", "steady")
 
 
@@ -44,9 +48,11 @@ def summarize(runs, limit_reports=None):
             "fsync": those[0]["fsync"], "runs": len(those), "rate": those[0].get("rate", 0),
             "messages_per_s": median(rates),
             "least": min(rates), "most": max(rates),
+            "p99_of_rounds_ms": [run["p99_ms"] for run in those if run.get("p99_ms") is not None],
             "disk_limit": disk_limit(those[0], (limit_reports or {}).get(workload, [])),
             **{field: median([run.get(field) for run in those])
-               for field in ("p50_ms", "p99_ms", "cpu_us", "write_factor", "bytes_per_sync", *COLD_COLUMNS)}})
+               for field in ("p50_ms", "p99_ms", "cpu_us", "write_factor", "bytes_per_sync", *COLD_COLUMNS,
+                             *ORDINARY_COLUMNS)}})
     reference = {row["workload"]: row for row in summary
                  if row["contestant"] == reference_of(summary, row["workload"])}
     for row in summary:
@@ -123,6 +129,14 @@ def cold_table(summary: list[dict[str, typing.Any]]) -> str:
     rows = [[row["workload"], row["contestant"], *(short(row[field]) for field in COLD_COLUMNS)]
             for row in sorted(summary, key=lambda row: row["workload"]) if row["read_factor"] is not None]
     return "\n" + markdown(["workload", "", *COLD_COLUMNS.values()], rows) if rows else ""
+
+
+def ordinary_table(summary: list[dict[str, typing.Any]]) -> str:
+    """Returns the figures of the ordinary loads as Markdown. A median would hide a round with a stall, so all are shown."""
+    rows = [[row["workload"], row["contestant"], *(short(row[field]) for field in ORDINARY_COLUMNS),
+             ", ".join(map(short, row["p99_of_rounds_ms"])) or "-"]
+            for row in sorted(summary, key=lambda row: row["workload"]) if row["cpu_cores"] is not None]
+    return "\n" + markdown(["workload", "", *ORDINARY_COLUMNS.values(), "p99 of each round"], rows) if rows else ""
 
 
 def production_table(runs: list[dict[str, typing.Any]]) -> str:

@@ -2,6 +2,7 @@
 
 import dataclasses
 import enum
+from collections.abc import Sequence
 
 UNLIMITED_MESSAGES = 1_000_000_000
 PARTITIONS = 4  # where a system has them
@@ -31,6 +32,7 @@ class Kind(enum.Enum):
     START = "start"      # a server of its own: the time to the first acknowledgement, and its idle memory
     PERF_TEST = "perf-test"    # kafka-producer-perf-test
     END_TO_END = "end-to-end"  # a Kafka producer and consumer at a fixed rate
+    ORDINARY = "ordinary"      # Kafka producers with small batches, and consumer groups
     TRANSACT = "transact"      # transactional Kafka producers; counts transactions
     SHARE = "share"            # the consumers of a share group
     SETTLE = "settle"          # members join a consumer group; counts the joins
@@ -44,7 +46,7 @@ GO_CLIENTS = KEYED | frozenset({Kind.CALL, Kind.HTTP, Kind.READ, Kind.BACKLOG, K
 BULK = frozenset({Kind.PUBLISH, Kind.CONSUME, Kind.ONE, Kind.PACE})
 KAFKA_SCENARIOS = frozenset({Kind.TRANSACT, Kind.SHARE, Kind.SETTLE})  # subcommands of tools/measure/compare_kafka
 PRODUCTION = frozenset({Kind.PRODUCTION_PUBLISH, Kind.PRODUCTION_CONSUME})
-KAFKA_ONLY = KAFKA_SCENARIOS | PRODUCTION | {Kind.START, Kind.PERF_TEST, Kind.END_TO_END}
+KAFKA_ONLY = KAFKA_SCENARIOS | PRODUCTION | {Kind.START, Kind.PERF_TEST, Kind.END_TO_END, Kind.ORDINARY}
 PACED = frozenset({Kind.PACE, Kind.BURSTS, Kind.END_TO_END})
 
 
@@ -68,6 +70,9 @@ class Work:
     batch_bytes: int = 0  # 0: the client's default
     until_idle: bool = False  # its time includes the work that the server does afterwards
     protocol: str = ""  # if set, only systems that are loaded through this protocol take part
+    groups: int = 1  # consumer groups of ORDINARY
+    commits: bool = False  # they commit after each poll
+    cloud: bool = False  # each node is on a model of a cloud volume
 
     @property
     def one_at_a_time(self) -> bool:
@@ -75,12 +80,26 @@ class Work:
 
     @property
     def title(self) -> str:
-        return self.name if self.nodes == 1 else f"{self.name}-r{self.nodes}"
+        return self.name + (f"-r{self.nodes}" if self.nodes > 1 else "") + ("-cloud" if self.cloud else "")
+
+    @property
+    def setup(self) -> str:
+        """Workloads with the same value share their servers, and the others get new ones."""
+        if self.kind == Kind.ORDINARY:
+            return "cloud" if self.cloud else "local"
+        return "tls" if self.kind in PRODUCTION else "plain"
 
     def lasting(self, seconds: float) -> "Work":
         """Returns the same workload with another duration."""
         messages = max(round(self.rate * seconds), 1) if self.rate else self.messages
         return dataclasses.replace(self, seconds=seconds, messages=messages)
+
+
+def ordinary(name: str, about: str, rate: int, seconds: float = 30, groups: int = 1, commits: bool = False,
+             reads: str = "") -> Work:
+    """Returns an ordinary load. Its duration includes at least one periodic writeback of the page cache."""
+    return Work(name, Kind.ORDINARY, about, size=1000, connections=8, partitions=48, rate=rate, seconds=seconds,
+                groups=groups, commits=commits, reads=reads)
 
 
 # In the order in which they run. The latency workloads come before the bulk ones, which leave the disk busy.
@@ -132,6 +151,14 @@ WORKLOADS = (
     Work("consume-steady", Kind.CONSUME, "bulk reading of those messages", size=1024, partitions=1000, protocol="kafka",
          reads="publish-steady"),
     Work("producers-200", Kind.FLOOD, "200 producers at full speed", connections=200),
+    ordinary("steady", "8 Kafka producers send 10,000 events of 1 KB per second to 48 partitions and one group", 10_000,
+             seconds=60),
+    ordinary("quiet", "the same with 1,000 events per second", 1000),
+    ordinary("fan-out", "5,000 per second, and 20 groups", 5000, groups=20),
+    ordinary("commits", "5,000 per second, and 5 groups that commit after each poll", 5000, groups=5, commits=True),
+    ordinary("60MB", "60,000 per second, and one group", 60_000),
+    ordinary("replay", "steady, while another consumer reads the events of 60MB from the disk", 10_000, reads="60MB"),
+    ordinary("peak", "the same producers at full speed, without a group", 0, groups=0),
     Work("production", Kind.PRODUCTION_PUBLISH, "kafka-producer-perf-test with 3 replicas, TLS, 48 partitions and 1 KB",
          size=1024, partitions=48, messages=1_000_000),
     Work("production-read", Kind.PRODUCTION_CONSUME, "kafka-consumer-perf-test reads those messages; part of production",
@@ -139,19 +166,29 @@ WORKLOADS = (
 )
 
 
-def select(names: list[str], nodes: int, seconds: float, messages: int | None, rate: int) -> list[Work]:
+def select(names: list[str], nodes: int, seconds: float, messages: int | None, rate: int, *,
+           disks: Sequence[str] = ("local",), ordinary_seconds: float | None = None,
+           backlog_bytes: int | None = None) -> list[Work]:
     """Returns the named workloads, and the bulk publishing that their bulk reading needs.
 
     `messages` limits a workload with 100-byte messages; one with larger messages is limited to a tenth of it.
+    `backlog_bytes` limits the payload of bulk publishing. Only the ordinary loads run on a cloud disk.
     """
     needed = {*names, *(work.reads for work in WORKLOADS if work.name in names)}
     if "production" in needed:
         needed.add("production-read")
     selected = []
     for work in WORKLOADS:
-        if work.name in needed:
+        if work.name not in needed:
+            continue
+        if work.kind == Kind.ORDINARY:
+            selected += [dataclasses.replace(work, nodes=nodes, cloud=disk == "cloud",
+                                             seconds=ordinary_seconds or work.seconds) for disk in disks]
+        elif "local" in disks:
             limit = max(messages // (1 if work.size == 100 else 10), 1) if messages else UNLIMITED_MESSAGES
             limit = min(limit, work.messages)
+            if backlog_bytes and work.kind == Kind.PUBLISH:
+                limit = min(limit, backlog_bytes // work.size)
             paced = rate if work.kind in PACED and not work.half_load else 0
             selected.append(dataclasses.replace(work, nodes=nodes, messages=limit, rate=paced).lasting(seconds))
     return selected

@@ -5,7 +5,7 @@
 // With -rate, the latency of a message counts from the time at which it was due, so a producer that falls behind
 // cannot hide its delay.
 //
-// With -scenario, it measures transactions, a share group or a rebalance instead.
+// With -scenario, it measures an ordinary load, transactions, a share group or a rebalance instead.
 package main
 
 import (
@@ -41,7 +41,10 @@ type options struct {
 	messages, turn             int64
 	duration                   time.Duration
 	keys                       int64
-	ordered                    bool
+	ordered, commit            bool
+	groups                     int
+	leadIn                     time.Duration
+	replay                     string
 }
 
 func (o *options) seed() kgo.Opt { return kgo.SeedBrokers(fmt.Sprintf("127.0.0.1:%d", o.port)) }
@@ -56,6 +59,7 @@ type result struct {
 	ElapsedS  float64            `json:"elapsed_s"`
 	Stored    int64              `json:"stored"`
 	LatencyMs map[string]float64 `json:"latency_ms"`
+	Replayed  int64              `json:"replayed,omitempty"`
 }
 
 func percentiles(latencies []time.Duration) map[string]float64 {
@@ -66,6 +70,7 @@ func percentiles(latencies []time.Duration) map[string]float64 {
 
 var scenarios = map[string]func(context.Context, *options) (result, error){
 	"end-to-end": measure,
+	"ordinary":   ordinary,
 	"transact":   transact,
 	"share":      share,
 	"settle":     settle,
@@ -74,7 +79,7 @@ var scenarios = map[string]func(context.Context, *options) (result, error){
 func main() {
 	log.SetFlags(0)
 	var o options
-	scenario := flag.String("scenario", "end-to-end", "end-to-end, transact, share or settle")
+	scenario := flag.String("scenario", "end-to-end", "end-to-end, ordinary, transact, share or settle")
 	flag.IntVar(&o.clients, "clients", 1, "producers or group members of the other scenarios")
 	flag.IntVar(&o.port, "port", 0, "Kafka port of a node on 127.0.0.1")
 	flag.StringVar(&o.name, "name", "compare", "name of the topic, which must not exist")
@@ -87,11 +92,15 @@ func main() {
 	flag.DurationVar(&o.duration, "duration", 10*time.Second, "stop after this time")
 	flag.Int64Var(&o.keys, "keys", 0, "distinct keys in the scenario share; 0 sends messages without keys")
 	flag.BoolVar(&o.ordered, "ordered", false, "set share.key.ordered in the scenario share, which only Andy X supports")
+	flag.IntVar(&o.groups, "groups", 1, "consumer groups in the scenario ordinary")
+	flag.BoolVar(&o.commit, "commit", false, "let those groups commit after each poll")
+	flag.DurationVar(&o.leadIn, "lead-in", 0, "run the scenario ordinary for this time before it is measured")
+	flag.StringVar(&o.replay, "replay", "", "a topic with as many partitions, which the scenario ordinary reads from its start")
 	flag.Parse()
-	if scenarios[*scenario] == nil || min(o.port, o.partitions, o.replicas, o.clients) < 1 || o.size < stampBytes || o.rate < 0 || min(o.messages, o.turn) < 1 || o.duration <= 0 {
+	if scenarios[*scenario] == nil || min(o.port, o.partitions, o.replicas, o.clients) < 1 || o.size < stampBytes || o.rate < 0 || o.groups < 0 || o.leadIn < 0 || min(o.messages, o.turn) < 1 || o.duration <= 0 {
 		log.Fatal("usage: compare-kafka -port PORT [FLAGS]; numbers must be positive, and -size must be at least 8")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), o.duration+timeoutMargin)
+	ctx, cancel := context.WithTimeout(context.Background(), o.leadIn+o.duration+timeoutMargin)
 	defer cancel()
 	found, err := scenarios[*scenario](ctx, &o)
 	if err == nil {
