@@ -80,11 +80,30 @@ def test_an_error_in_a_pipe_reports_how_many_messages_were_sent(node: Node, topi
 
 
 @pytest.mark.parametrize(
+    ("option", "heading", "row"),
+    [("--message-id-column", "sum,id\n", "5,{}\n"), ("--message-id-field", "", '{{"id": "{}"}}\n')],
+)
+def test_a_repeated_import_with_message_ids_stores_only_new_records(node: Node, topic: str, option: str, heading: str, row: str) -> None:
+    node.create_topic(topic, 3, "--set", "dedup-window-ms=600000")
+
+    def records(count: int) -> str:
+        return heading + "".join(row.format(number) for number in range(count))
+
+    assert "duplicate" not in node.cli("produce", topic, option, "id", stdin=records(20))
+    assert "20 duplicates" in node.cli("produce", topic, option, "id", stdin=records(25))
+    summary = json.loads(node.cli("--output", "json", "produce", topic, option, "id", stdin=records(30)))
+    assert (summary["messages_acked"], summary["duplicates"], len(stored(node, topic))) == (30, 25, 30)
+    assert node.try_cli("produce", topic, option, "id", stdin=heading + row.format("")).returncode == 1
+
+
+@pytest.mark.parametrize(
     "words",
     [
         ("x", "--file", "f"),
         ("--input", "jsonl", "--key-column", "id"),
         ("--key-field", "id", "--key", "k"),
+        ("--input", "csv", "--message-id-field", "id"),
+        ("--message-id-column", "id", "--message-id-header", "id"),
         ("--encoding", "latin1"),
         ("--input", "csv", "--skip-lines", "3-1"),
         ("--input", "csv", "--separator", "ab"),

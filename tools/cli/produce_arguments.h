@@ -21,6 +21,7 @@ using LineRanges = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
 struct CsvOptions {
   std::optional<char> separator{};  // detected if it is not set
   std::optional<std::string> key_column{};
+  std::optional<std::string> message_id_column{};
   std::vector<std::string> columns{};  // for a file without headings
   std::vector<std::string> number_columns{};
   std::vector<std::string> json_columns{};
@@ -61,6 +62,7 @@ struct Produce {
   std::string encoding{};  // empty: UTF-8
   LineRanges skipped_lines{};
   std::optional<std::string> key_field{};
+  std::optional<std::string> message_id_field{};
   CsvOptions csv{};
 
   bool reads_records() const { return input == Input::kJsonl || input == Input::kCsv; }

@@ -202,6 +202,7 @@ class Outcomes {
   void add(const client::BatchOutcome& outcome) {
     if (outcome.error == nullptr || outcome.error->stored == Storedness::kNotStored)
       certain_ += outcome.count;
+    if (outcome.duplicate) duplicates_ += outcome.count;
     if (outcome.error == nullptr) {
       if (outcome.copies < fewest_copies_) fewest_copies_ = outcome.copies;
       return;
@@ -218,6 +219,8 @@ class Outcomes {
   }
   // Returns the number of messages that are known to be either stored or not stored.
   std::uint64_t certain() const { return certain_; }
+  // Returns how many of the acknowledged messages have an id that was stored before.
+  std::uint64_t duplicates() const { return duplicates_; }
   // That hold each message, at least; 0: not known.
   std::uint32_t fewest_copies() const {
     const std::uint32_t fewest = fewest_copies_;
@@ -228,7 +231,7 @@ class Outcomes {
   static constexpr std::uint32_t kNone = ~std::uint32_t{0};
 
   std::atomic<bool> failed_ = false;
-  std::atomic<std::uint64_t> certain_ = 0;
+  std::atomic<std::uint64_t> certain_ = 0, duplicates_ = 0;
   std::atomic<std::uint32_t> fewest_copies_ = kNone;
   mutable std::mutex mutex_;  // guards error_
   Error error_;
@@ -354,18 +357,24 @@ bool has_compact_policy(const client::ScopeInfo& topic) {
 }
 
 Outcome print_result(const Session& session, const client::ProducerStats& stats,
-                     std::uint64_t bytes, double elapsed_s, std::uint32_t copies, int fd) {
+                     std::uint64_t bytes, double elapsed_s, const Outcomes& outcomes, int fd) {
+  const std::uint32_t copies = outcomes.fewest_copies();
+  const std::uint64_t duplicates = outcomes.duplicates();
   tools::Output output(fd);
   if (session.json()) {
     output.buffer() = json_line({{"messages_acked", stats.messages_acked},
                                  {"bytes", bytes},
                                  {"elapsed_s", elapsed_s},
-                                 {"copies", copies == 0 ? Json(nullptr) : Json(copies)}});
+                                 {"copies", copies == 0 ? Json(nullptr) : Json(copies)},
+                                 {"duplicates", duplicates}});
   } else {
     char text[128];
-    std::snprintf(text, sizeof text, "%s acknowledged in %.3f s\n",
+    std::snprintf(text, sizeof text, "%s acknowledged in %.3f s",
                   counted(stats.messages_acked, "message").c_str(), elapsed_s);
     output.buffer() = text;
+    if (duplicates > 0)
+      output.buffer() += ", including " + counted(duplicates, "duplicate") + " of earlier ones";
+    output.buffer() += '\n';
   }
   if (Status flushed = output.flush(); !flushed) return std::unexpected(flushed.error());
   return tools::kDone;
@@ -466,14 +475,14 @@ Outcome run_command(Session& session, const Produce& command) {
   if (sent && flushed) {
     if (command.reads_records() && messages.messages() == 0)
       std::fputs("andyx-cli: warning: the input contains no data\n", stderr);
-    const std::uint32_t copies = outcomes->fewest_copies();
     // Without --acks, this note would follow every command on a single node.
-    if (command.acks_given && command.acks == client::Acks::kQuorum && copies == 1) {
+    if (command.acks_given && command.acks == client::Acks::kQuorum &&
+        outcomes->fewest_copies() == 1) {
       std::fprintf(stderr,
                    "andyx-cli: warning: the quorum was a single replica on one disk; see andyx-cli "
                    "topic describe\n");
     }
-    return print_result(session, stats, messages.bytes(), elapsed_s, copies,
+    return print_result(session, stats, messages.bytes(), elapsed_s, *outcomes,
                         positions ? STDERR_FILENO : STDOUT_FILENO);
   }
   const std::string acknowledged = counted(stats.messages_acked, "message");

@@ -207,6 +207,11 @@ class CsvRecords {
  private:
   bool guesses() const { return !options_.trust_rows && !options_.literal; }
 
+  // Returns a heading that the options name, which helps to find the row of headings.
+  const std::optional<std::string>& known_heading() const {
+    return options_.key_column ? options_.key_column : options_.message_id_column;
+  }
+
   Result<bool> read_row() {
     Result<bool> more = read_csv_row(input_, separator_, row_, options_.literal);
     if (more && *more && !std::ranges::all_of(row_.cells, is_utf8))
@@ -233,7 +238,7 @@ class CsvRecords {
     std::vector<CsvRow> rows = sample_csv_rows(input_, separator_);
     names_ = options_.columns;
     if (names_.empty()) {
-      const std::size_t titles = guesses() ? count_title_rows(rows, options_.key_column) : 0;
+      const std::size_t titles = guesses() ? count_title_rows(rows, known_heading()) : 0;
       for (std::size_t i = 0; i <= titles; ++i) {
         const Result<bool> more = read_row();
         if (!more) return std::unexpected(more.error());
@@ -243,7 +248,7 @@ class CsvRecords {
       }
       names_ = row_.cells;
       note_("line " + number(row_.line) + " has the headings " + names_text(names_));
-      if (guesses() && !options_.key_column && has_values(row_))
+      if (guesses() && !known_heading() && has_values(row_))
         note_(
             "warning: these headings look like data; if they are, name the columns with --columns a,b,c");
     }
@@ -287,11 +292,11 @@ class CsvRecords {
     if (rows.empty() || options_.columns.size() > 1 || !is_single(rows[0]) ||
         by_comma.size() < rows.size() || !std::ranges::all_of(by_comma, is_single))
       return false;
-    const std::size_t titles = count_title_rows(rows, options_.key_column);
+    const std::size_t titles = count_title_rows(rows, known_heading());
     return titles == 0 ||
            (titles == 1 && rows[1].line == rows[0].last_line + 1 &&
             !rows[0].cells[0].starts_with("# ") &&
-            !(options_.key_column && find_column(rows[1].cells, *options_.key_column)) &&
+            !(known_heading() && find_column(rows[1].cells, *known_heading())) &&
             (has_values(rows[1]) || !has_column_of_values(std::span(rows).subspan(2))));
   }
 
@@ -321,6 +326,10 @@ class CsvRecords {
     if (options_.key_column) {
       key_column_ = find_column(fields_, *options_.key_column);
       if (!key_column_) return unknown(*options_.key_column);
+    }
+    if (options_.message_id_column) {
+      id_column_ = find_column(fields_, *options_.message_id_column);
+      if (!id_column_) return unknown(*options_.message_id_column);
     }
     is_number_.resize(names_.size());
     for (const std::string& name : options_.number_columns) {
@@ -424,13 +433,22 @@ class CsvRecords {
     return {};
   }
 
+  // Sets `to` to the cell of the column, if there is such a column. `what` is for errors.
+  Status copy_cell(std::optional<std::size_t> column, std::string_view what,
+                   std::optional<std::string>& to) const {
+    if (!column) return {};
+    to = *column < row_.cells.size() ? row_.cells[*column] : "";
+    if (!to->empty()) return {};
+    const std::string name(what);
+    return line_error(
+        row_.line, "the " + name + " column " + excerpt(names_[*column]) + " is empty",
+        "Fill in the " + name + ", or leave out the row with " + skip_option(row_) + ".");
+  }
+
   Status make_record(FileRecord& record) const {
     record.line = row_.line;
-    if (key_column_) record.key = *key_column_ < row_.cells.size() ? row_.cells[*key_column_] : "";
-    if (record.key == "") {
-      return line_error(row_.line, "the key column " + excerpt(names_[*key_column_]) + " is empty",
-                        "Fill in the key, or leave out the row with " + skip_option(row_) + ".");
-    }
+    ANDYX_TRY(copy_cell(key_column_, "key", record.key));
+    ANDYX_TRY(copy_cell(id_column_, "message id", record.message_id));
     std::string& json = record.payload;
     json = '{';
     for (std::size_t i = 0; i < names_.size(); ++i) {
@@ -481,7 +499,7 @@ class CsvRecords {
   std::size_t usual_width_ = 0, warnings_ = 0;
   bool expects_values_ = false;
   std::set<std::size_t> value_columns_;  // those with a value in the sample
-  std::optional<std::size_t> key_column_;
+  std::optional<std::size_t> key_column_, id_column_;
   std::vector<bool> is_number_, is_json_;  // for each column
   // What the schema accepts for each column, or 0 if the cells are strings or an option applies.
   std::vector<formats::ValueKinds> kinds_;

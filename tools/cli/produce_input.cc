@@ -90,7 +90,7 @@ Result<bool> ProduceInput::next(client::OutMessage& message) {
       !std::exchange(has_warned_of_missing_id_, true))
     note_(
         "warning: " + place() + " has no header " + command_.message_id_header +
-        ", so it has no message id and is not deduplicated. With --input json, each line can have headers");
+        ", so it has no message id and is not deduplicated. For a file of records, use --message-id-column or --message-id-field");
   if (encoder_.schema && more && *more && !client::is_null(message.payload))
     ANDYX_TRY(encode(message));
   return more;
@@ -171,6 +171,7 @@ Result<bool> ProduceInput::next_record(client::OutMessage& message) {
   if (Status taken = take_apart(record_.payload, message); !taken)
     return std::unexpected(taken.error());
   if (record_.key) message.key = *record_.key;
+  if (record_.message_id) message.message_id = *record_.message_id;
   return true;
 }
 

@@ -71,7 +71,7 @@ Status check_json_syntax(const FileRecord& record) {
 class JsonlRecords {
  public:
   JsonlRecords(TextInput input, const Produce& command)
-      : input_(std::move(input)), key_field_(command.key_field) {}
+      : input_(std::move(input)), command_(command) {}
 
   Result<bool> operator()(FileRecord& record) {
     Result<bool> more = find_object();
@@ -80,7 +80,10 @@ class JsonlRecords {
     Status read = read_object(record);
     if (read) read = check_json_syntax(record);
     if (read && input_.line() != record.line) remove_json_space(record.payload);
-    if (read && key_field_) read = set_key(record);
+    if (read) read = copy_field(record, command_.key_field, "key", "--key-field", record.key);
+    if (read)
+      read = copy_field(record, command_.message_id_field, "message id", "--message-id-field",
+                        record.message_id);
     if (!read) return std::unexpected(read.error());
     return true;
   }
@@ -156,28 +159,31 @@ class JsonlRecords {
     return {};
   }
 
-  Status set_key(FileRecord& record) const {
-    const std::string_view value = find_key_field(record.payload, *key_field_);
+  // Sets `to` to the field at `path`, if that is set. `what` and `option` are for errors.
+  static Status copy_field(const FileRecord& record, const std::optional<std::string>& path,
+                           const std::string& what, const std::string& option,
+                           std::optional<std::string>& to) {
+    if (!path) return {};
+    const std::string_view value = find_key_field(record.payload, *path);
     if (value.empty() || value == "null" || value.starts_with('{') || value.starts_with('[')) {
       return line_error(
           record.line,
-          "the key field " + excerpt(*key_field_) + " is " +
+          "the " + what + " field " + excerpt(*path) + " is " +
               (!value.empty() ? excerpt(value) + ", not a string, number or boolean" : "missing"),
-          "Check --key-field, which can be a path such as customer.id, or leave out "
-          "the line with --skip-lines.");
+          "Check " + option +
+              ", which can be a path such as customer.id, or leave out the line with --skip-lines.");
     }
     if (value == R"("")") {
-      return line_error(record.line, "the key field " + excerpt(*key_field_) + " is empty",
-                        "Fill in the key, or leave out the line with --skip-lines.");
+      return line_error(record.line, "the " + what + " field " + excerpt(*path) + " is empty",
+                        "Fill in the " + what + ", or leave out the line with --skip-lines.");
     }
     std::string scratch;
-    record.key =
-        value.starts_with('"') ? json_unescape(value.substr(1, value.size() - 2), scratch) : value;
+    to = value.starts_with('"') ? json_unescape(value.substr(1, value.size() - 2), scratch) : value;
     return {};
   }
 
   TextInput input_;
-  const std::optional<std::string>& key_field_;
+  const Produce& command_;
   State state_ = State::kStart;
 };
 

@@ -81,6 +81,12 @@ void add_record_options(CLI::App& app, Produce& produce) {
                  "Use this column of each row as the key. Implies --input csv")
       ->type_name("NAME")
       ->excludes("--key");
+  app.add_option("--message-id-field", produce.message_id_field,
+                 "Use this field of each JSON object as the message id. Implies --input jsonl")
+      ->type_name("PATH");
+  app.add_option("--message-id-column", csv.message_id_column,
+                 "Use this column of each row as the message id. Implies --input csv")
+      ->type_name("NAME");
   const auto set_separator = [&csv](const CLI::results_t& words) {
     const std::string text =
         words.back() == "tab" ? "\t" : unescape_separator(words.back()).value_or("");
@@ -149,8 +155,8 @@ void settle_input(const CLI::App& app, Produce& produce) {
   if (produce.text == "-") produce.text.reset();
   if (app.count("--input") == 0) {
     if (produce.text) produce.input = Input::kFile;
-    if (produce.key_field) produce.input = Input::kJsonl;
-    if (produce.csv.key_column) produce.input = Input::kCsv;
+    if (produce.key_field || produce.message_id_field) produce.input = Input::kJsonl;
+    if (produce.csv.key_column || produce.csv.message_id_column) produce.input = Input::kCsv;
   }
   const auto reject = [&app](std::initializer_list<const char*> names, const char* why) {
     for (const char* name : names) {
@@ -158,11 +164,13 @@ void settle_input(const CLI::App& app, Produce& produce) {
     }
   };
   if (produce.text) check_text_is_meant(app, produce);
-  if (produce.input != Input::kJsonl)
+  if (produce.input != Input::kJsonl) {
     reject({"--key-field"}, "requires --input jsonl; for CSV, use --key-column");
+    reject({"--message-id-field"}, "requires --input jsonl; for CSV, use --message-id-column");
+  }
   if (produce.input != Input::kCsv)
-    reject({"--key-column", "--separator", "--columns", "--number-columns", "--json-columns",
-            "--decimal-comma", "--omit-empty", "--trust-rows", "--literal"},
+    reject({"--key-column", "--message-id-column", "--separator", "--columns", "--number-columns",
+            "--json-columns", "--decimal-comma", "--omit-empty", "--trust-rows", "--literal"},
            "requires --input csv");
   if (produce.csv.number_columns.empty() && !produce.encode)
     reject({"--decimal-comma"}, "requires --number-columns or --encode");
@@ -297,7 +305,8 @@ void add_produce(CLI::App& parent, Produce& produce, Chosen& chosen) {
   app.add_option("--message-id-header", produce.message_id_header,
                  "Use this header's value as the message id. A repeated id is not stored again "
                  "within the topic's dedup-window-ms")
-      ->type_name("NAME");
+      ->type_name("NAME")
+      ->excludes("--message-id-field", "--message-id-column");
   CLI::Option* name =
       app.add_option("--producer", produce.producer, "Produce under this name (default: anonymous)")
           ->type_name("NAME");

@@ -85,7 +85,7 @@ Result<std::string> read_text_file(const std::string& path, std::size_t max_byte
 
 // One message of a CSV or JSON Lines file.
 struct FileRecord {
-  std::optional<std::string> key;
+  std::optional<std::string> key, message_id;
   std::string payload;
   std::uint64_t line = 0;  // on which it starts
 };

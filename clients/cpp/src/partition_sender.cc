@@ -136,7 +136,8 @@ ProducerCore::Repeated PartitionSender::remove(BatchId id, const RefusedMessages
   const BatchOutcome told{.partition = partition_,
                           .count = count_before - batch.count,
                           .first_time_us = batch.first_time_us,
-                          .error = first ? nullptr : &first.error()};
+                          .error = first ? nullptr : &first.error(),
+                          .duplicate = first && first->duplicate};
   if (options_.on_batch) options_.on_batch(told);
   for (auto& [index, callback] : callbacks) callback(refused.at(index));
   accumulator_.messages_answered(told);

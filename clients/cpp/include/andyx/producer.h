@@ -46,6 +46,7 @@ struct BatchOutcome {
   TimeUs append_time_us = 0;
   std::uint32_t copies = 0;          // see Delivered
   const SendError* error = nullptr;  // null: stored
+  bool duplicate = false;            // the ids of these messages were stored before
 };
 using BatchCallback = std::function<void(const BatchOutcome&)>;
 
