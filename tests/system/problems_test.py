@@ -141,6 +141,10 @@ def test_a_tenant_sees_and_mutes_only_its_own_problems(start_node: Callable[...,
     assert await_problem(node, "dead_letters", monitor, id=own["id"])["muted_until"]
     password = tmp_path / "password"
     password.write_text("a long password\n")
+    check = (CLI, "--server", node.native, "--user", "alice", "--password-file", password, "problems", "--check", "--topic")
+    for typo, code in ("shop/p/c/typo", "unknown_topic"), ("shap/p/c/t", "unauthorized"):
+        checked = run_program(*check, typo)
+        assert (checked.returncode != 0, code in checked.stderr) == (True, True), typo
     unmuted = run_program(CLI, "--server", node.native, "--user", "alice", "--password-file", password, "problems", "unmute", own["id"])
     assert unmuted.returncode == 0, unmuted.stderr
     await_problem(node, "dead_letters", monitor, id=own["id"], muted_until=None)

@@ -23,12 +23,26 @@ Outcome print_problem_change(const Session& session, const std::string& change,
   return print(session.json() ? json_line({{change, problem}}) : change + ' ' + problem + '\n');
 }
 
+// The server lists no problems of a topic that the user may not see, whether or not it exists.
+Status check_topic_is_visible(Session& session, const std::string& name) {
+  const auto topic = session.client.admin().describe_topic(session.full_name(name));
+  if (topic) return {};
+  const ErrorCode code = topic.error().code;
+  if (code == ErrorCode::kUnknownTopic || code == ErrorCode::kUnauthorized)
+    return std::unexpected(topic.error());
+  return {};
+}
+
 }  // namespace
 
 Outcome run_problem_list(Session& session, const ProblemArguments& arguments) {
   auto listing = session.client.admin().problems(
       {.topic = arguments.topic.empty() ? "" : session.full_name(arguments.topic)});
   ANDYX_TRY(listing);
+  const auto is_of_topic = [](const client::ProblemInfo& one) { return !one.topic.empty(); };
+  if (arguments.check && !arguments.topic.empty() &&
+      std::ranges::none_of(listing->problems, is_of_topic))
+    ANDYX_TRY(check_topic_is_visible(session, arguments.topic));
   if (arguments.errors_only)
     std::erase_if(listing->problems, [](const client::ProblemInfo& one) { return !one.is_error; });
   Outcome printed = print(session.json() ? json_line(problems_json(*listing))
