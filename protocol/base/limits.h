@@ -99,7 +99,7 @@ inline constexpr std::uint32_t kMaxNamedProducersPerTopic = 100'000;
 // partition's sequences anew without another open.
 inline constexpr std::uint32_t kProducerEpochsPerOpen = 256;
 inline constexpr std::uint32_t kMaxNamedProducersPerConnection = 10'000;
-inline constexpr std::uint32_t kGuaranteedDedupIds = 100'000;  // per partition; see DedupMemory
+inline constexpr std::uint32_t kBaseDedupIds = 100'000;  // per partition; see DedupMemory
 inline constexpr std::uint32_t kMaxDedupRebuildMessages = 1'000'000;
 inline constexpr std::uint64_t kMaxDedupWindowMs = 10ull * 60 * 1000;
 inline constexpr std::uint32_t kMaxScopes = 100'000;  // tenants, products, components

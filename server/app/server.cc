@@ -225,6 +225,9 @@ Status Server::open_storage() {
   auto given_up = open_disks(node_, storage_, options, report);
   ANDYX_TRY(given_up);
   given_up_disks_ = std::move(*given_up);
+  if (const Status loaded = node_.incidents.open(*node_.shard); !loaded)
+    log::warn("could not read the problems from before this start",
+              {{"error", loaded.error().message}});
   for (const std::string& warning : report.warnings) log::warn("storage", {{"message", warning}});
   if (!report.data_loss.empty()) {
     log::error(
@@ -715,6 +718,7 @@ Status Server::stop() {
   if (node_.read_pool) node_.read_pool->stop();  // Its last jobs still use the pointer.
   node_.read_pool.reset();
   if (node_.schemas) node_.schemas->stop();
+  node_.incidents.save();
   const auto is_current = [](const auto& loop) { return broker_of(*loop).has_current_replicas(); };
   if (loops_listen_ && std::ranges::all_of(node_.loops, is_current)) record_clean_stop(node_);
   // The loops' write queues are told of what is still under way, so they end after the shard.

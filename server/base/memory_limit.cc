@@ -6,7 +6,8 @@
 // ids and schemas, with up to 1/32 (at least 32 MiB) for parsed schemas, reduce that room. The rest
 // is for the storage engine, the metadata and the state of partitions, subscriptions and
 // connections, which are not counted. Message ids can take 1/16 of the limit (at least 40 MiB)
-// from that rest. Large compressed batches are decompressed a few at a time.
+// from that rest, and further ids reduce the room for requests. Large compressed batches are
+// decompressed a few at a time.
 #include "server/base/memory_limit.h"
 
 #include <algorithm>

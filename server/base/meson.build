@@ -13,6 +13,7 @@ base_sources = files(
   'config_options.cc',
   'disk_trial.cc',
   'ignored_options.cc',
+  'incident_problems.cc',
   'incidents.cc',
   'kafka_config.cc',
   'limit_monitor.cc',

@@ -34,6 +34,10 @@ def by_topic(node: Node, code: str) -> dict[str, Any]:
     return {each["topic"].rpartition("/")[2]: each for each in with_code(node.http("GET", PROBLEMS), code)}
 
 
+def send_with_id(node: Node, topic: str) -> None:
+    node.cli("produce", topic, "x", "--header", "id=1", "--message-id-header", "id")
+
+
 def test_ids_are_a_problem_until_the_topic_has_a_window(start_node: Callable[..., Node]) -> None:
     node = start_node()
     node.create_topic("plain")
@@ -41,10 +45,41 @@ def test_ids_are_a_problem_until_the_topic_has_a_window(start_node: Callable[...
     node.create_topic("careful", 1, "--set", "dedup-window-ms=60000")
     node.cli("produce", "plain", "x")
     for topic in ("forgetful", "careful"):
-        node.cli("produce", topic, "x", "--header", "id=1", "--message-id-header", "id")
+        send_with_id(node, topic)
     assert by_topic(node, "message_ids_ignored").keys() == {"forgetful"}
     node.cli("topic", "settings", "forgetful", "--set", "dedup-window-ms=60000")
     await_cleared(node, "message_ids_ignored")
+
+
+def test_an_incident_outlasts_its_process_but_not_its_topic_or_its_time(timed: Timed) -> None:
+    node, clock = timed
+    code = "message_ids_ignored"
+    for topic in ("kept", "replaced"):
+        node.create_topic(topic)
+        send_with_id(node, topic)
+    node.cli("produce", "kept", "job", "--header", "andyx-expires=soon")
+    invalid_time = by_topic(node, "invalid_message_time")["kept"]["summary"]
+    node.kill()
+    node.start()
+    assert by_topic(node, code).keys() == {"kept", "replaced"}
+    assert by_topic(node, "invalid_message_time")["kept"]["summary"] == invalid_time
+
+    send_with_id(node, "kept")
+    node.cli("topic", "delete", "replaced", "--yes")
+    node.create_topic("replaced")
+    node.stop()
+    node.start()
+    assert by_topic(node, code).keys() == {"kept"}
+    assert "2 messages" in by_topic(node, code)["kept"]["summary"]
+
+    node.stop()
+    clock.set_ahead(HOUR_S + 60)
+    node.start()
+    assert not by_topic(node, code)
+    node.stop()
+    clock.set_ahead(0)  # A row that was not deleted would be recent again.
+    node.start()
+    assert not by_topic(node, code)
 
 
 def test_the_kafka_header_for_a_delay_is_a_problem_in_a_native_message(timed: Timed) -> None:
@@ -155,3 +190,27 @@ def test_a_failover_with_acks_main_is_a_problem_until_the_former_main_returns(cl
     await_cleared(cluster[1], code)
     cluster[3].stop()  # It is a follower now.
     assert not by_topic(cluster[1], code)
+
+
+@pytest.mark.failover
+def test_incidents_outlast_a_failover_and_a_restart_of_the_successor(cluster: Cluster) -> None:
+    cluster[1].cli("cluster", "balance", "--pause")
+    cluster.create_topic("orders")
+    cluster.elect("orders", cluster[3])
+    cluster[1].cli("produce", "orders", "x", "--acks", "main")
+    send_with_id(cluster[1], "orders")
+    cluster.create_topic("later")  # This change of the metadata follows the record of acks main.
+    cluster[3].kill()
+    await_problem(cluster[1], "messages_at_risk")
+    survivors = (cluster[1], cluster[2])
+    for node in survivors:
+        node.stop()
+    for node in survivors:
+        node.launch()
+    for node in survivors:
+        node.wait_until_ready()
+    assert await_problem(cluster[1], "messages_at_risk")["nodes"] == [3]
+
+    cluster.start()
+    assert await_problem(cluster[1], "message_ids_ignored")["nodes"] == [3]
+    await_cleared(cluster[1], "messages_at_risk")

@@ -1,7 +1,5 @@
 #include "server/broker/log/discard_watch.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -121,9 +119,11 @@ void DiscardWatch::note_acks_main() {
   const std::uint64_t now_ms = loop.net_loop().now_ms();
   if (now_ms < next_note_ms_ || !partition_.replicated()) return;
   next_note_ms_ = now_ms + kCheckEveryMs;
-  if (loop.node().replication != nullptr &&
+  // The partition's own copy of its topic is not replaced when only that record changes.
+  const auto topic = loop.image().find_topic(partition_.topic_id());
+  if (topic && loop.node().replication != nullptr &&
       loop.image().feature_level >= FeatureLevel::kVersion070 &&
-      is_acks_main_note_due(partition_.topic(), net::wall_time_us()))
+      is_acks_main_note_due(*topic, net::wall_time_us()))
     loop.node().replication->report_acks_main(partition_.topic_id());
 }
 
@@ -134,33 +134,17 @@ void DiscardWatch::follow_main(NodeId main) {
   if (main == former || main != node.config.node_id) return;
   // A node that is online lets its successor copy the end of its log, or reports the loss itself.
   const auto failed = partition_.loop().image().find_node(former);
-  const Topic& topic = partition_.topic();
-  if (!failed || failed->alive || !has_recent_acks_main(topic, net::wall_time_us()) ||
-      static_cast<protocol::Acks>(topic.effective.min_acks) == protocol::Acks::quorum)
+  const auto topic = partition_.loop().image().find_topic(partition_.topic_id());
+  if (!failed || failed->alive || !topic || !has_recent_acks_main(*topic, net::wall_time_us()) ||
+      static_cast<protocol::Acks>(topic->effective.min_acks) == protocol::Acks::quorum)
     return;
-  auto describe = [&node, former, disk = failed->disk_id, index = partition_.index(),
-                   has_returned = false](const Topic& affected,
-                                         std::uint64_t) mutable -> std::optional<Problem> {
-    const auto image = node.controller->image();
-    const auto now = image->find_node(former);
-    const PartitionRecord* const record = image->find_partition(affected.id, index);
-    has_returned =
-        has_returned || (now && now->alive && now->disk_id == disk && record != nullptr &&
-                         std::ranges::count(record->in_sync, former) > 0);
-    if (has_returned) return std::nullopt;
-    Problem found{
-        problems::kMessagesAtRisk,
-        fmt::format(
-            "topic {} may have lost its last messages with acks main when node {} failed as its main",
-            affected.name.path(), former)};
-    found.nodes = {former};
-    return found;
-  };
   node.incidents.add({.code = problems::kMessagesAtRisk.code,
-                      .topic = topic.id,
+                      .topic = topic->id,
                       .cause = former,
                       .shown_for_ms = Incident::kDayMs,
-                      .describe = describe});
+                      .partition = partition_.index(),
+                      .number = partition_.loop().image().position,
+                      .text = failed->disk_id.text()});
 }
 
 void DiscardWatch::report(DiscardedRange range, const char* remedy) {

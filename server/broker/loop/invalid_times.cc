@@ -22,19 +22,10 @@ std::string_view consequence(const InvalidTimes& times) {
 
 void report_invalid_times(CoreLoop& here, TopicId topic, const InvalidTimes& times) {
   if (!here.image().find_topic(topic)) return;
-  const auto describe = [times](const Topic& affected, std::uint64_t count) {
-    Problem found{
-        problems::kInvalidMessageTime,
-        fmt::format("topic {} has received {} header{} with an invalid time; the last {} {}",
-                    affected.name.path(), count, count == 1 ? "" : "s", times.header,
-                    consequence(times))};
-    found.messages = count;
-    return found;
-  };
   here.node().incidents.add({.code = problems::kInvalidMessageTime.code,
                              .topic = topic,
                              .count = times.count,
-                             .describe = describe});
+                             .text = fmt::format("{} {}", times.header, consequence(times))});
 }
 
 }  // namespace andyx::server

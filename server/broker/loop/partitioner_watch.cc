@@ -1,7 +1,8 @@
 #include "server/broker/loop/partitioner_watch.h"
 
-#include <fmt/format.h>
+#include <utility>
 
+#include "server/base/incident_problems.h"
 #include "server/base/log.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/core/batch/views.h"
@@ -11,33 +12,13 @@
 namespace andyx::server {
 namespace {
 
-Problem describe_mismatch(const Topic& topic, batch::Partitioner used) {
-  const std::string_view name = batch::kPartitionerNames.at(std::to_underlying(used));
-  Problem found{
-      problems::kPartitionerMismatch,
-      fmt::format(
-          "producers place the keys of topic {} with the partitioner {}, but its setting is {}",
-          topic.name.path(), name, batch::kPartitionerNames.at(topic.effective.partitioner)),
-      fmt::format(
-          "Run andyx-cli topic settings {} --set partitioner={}, or configure those producers to match the setting. Otherwise, messages and tombstones from other clients go to other partitions.",
-          topic.name.path(), name)};
-  found.subject = topic.name.path();
-  return found;
-}
-
 void report_mismatch(Node& node, const Topic& topic, batch::Partitioner used) {
-  const auto describe = [used](const Topic& now, std::uint64_t) -> std::optional<Problem> {
-    if (!now.effective.compaction.enabled() ||
-        now.effective.partitioner == std::to_underlying(used))
-      return std::nullopt;
-    return describe_mismatch(now, used);
-  };
   const bool is_new = node.incidents.add({.code = problems::kPartitionerMismatch.code,
                                           .topic = topic.id,
                                           .shown_for_ms = Incident::kDayMs,
-                                          .describe = describe});
+                                          .number = std::to_underlying(used)});
   if (!is_new || topic.effective.compaction.enabled()) return;
-  const Problem found = describe_mismatch(topic, used);
+  const Problem found = describe_partitioner_mismatch(topic, used);
   log::info(found.summary, {{"remedy", found.remedy}});
 }
 

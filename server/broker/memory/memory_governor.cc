@@ -156,7 +156,8 @@ void MemoryGovernor::adjust_write_window() {
 }
 
 void MemoryGovernor::adjust_shares() {
-  const std::size_t bytes = std::min(group_bytes() + schema_bytes(), capacity_bytes_ / 4 * 3);
+  const std::size_t bytes = std::min(group_bytes() + schema_bytes() + dedup_memory_.excess_bytes(),
+                                     capacity_bytes_ / 4 * 3);
   if (std::exchange(adjusted_for_bytes_, bytes) == bytes) return;
   const std::size_t part = (capacity_bytes_ - bytes) / 16;
   gate(Share::kReceive).set_limit(part * kReceiveParts);

@@ -108,7 +108,7 @@ class MemoryGovernor {
 
   MemoryBudget& budget_;
   const std::uint64_t limit_bytes_;
-  DedupMemory dedup_memory_{DedupMemory::ids_for(limit_bytes_)};
+  DedupMemory dedup_memory_{DedupMemory::limits_for(limit_bytes_)};
   const std::size_t capacity_bytes_, max_throttled_bytes_;
   // Reservations are counted apart from the buffers of connections that wait for one. Those buffers
   // could otherwise fill the share, and no request would ever be received completely.

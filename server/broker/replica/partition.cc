@@ -163,6 +163,7 @@ Result<std::shared_ptr<Partition>> Partition::open(LoopReplicas& owner, LoopSubs
   }
   partition->adopt(replication);
   partition->producer_snapshot_.reset(recovered->snapshot);
+  partition->limit_message_ids();
   partition->is_opened_ = true;
   return partition;
 }

@@ -22,6 +22,9 @@ void DedupWindow::forget(const Entry& entry) {
   Offsets& table = table_of(entry.id);
   const auto found = table.find(entry.id);
   if (found != table.end() && found->second == entry.offset) table.erase(found);
+  // The buckets of a table that was once large are not counted as memory of the remaining ids.
+  constexpr std::size_t kMinBuckets = 16;
+  if (table.bucket_count() > 4 * table.size() + kMinBuckets) table.rehash(0);
 }
 
 DedupWindow::Forgotten DedupWindow::shrink(std::size_t max_ids, TimeUs now_us) {

@@ -77,11 +77,11 @@ TEST_CASE("what was rolled back is unknown again") {
 
 TEST_CASE("over the bound the oldest ids go") {
   auto window = window_of();
-  for (std::uint64_t i = 0; i <= limits::kGuaranteedDedupIds; ++i) window.record(Ids{i + 1}, i, 0);
-  const auto forgotten = window.shrink(limits::kGuaranteedDedupIds, kSecond / 4);
+  for (std::uint64_t i = 0; i <= limits::kBaseDedupIds; ++i) window.record(Ids{i + 1}, i, 0);
+  const auto forgotten = window.shrink(limits::kBaseDedupIds, kSecond / 4);
   CHECK(forgotten.count == 1);
   CHECK(forgotten.youngest_age_ms == 250);
-  CHECK(window.size() == limits::kGuaranteedDedupIds);
+  CHECK(window.size() == limits::kBaseDedupIds);
   CHECK(window.find(Ids{1}).empty());
   CHECK(window.find(Ids{2}).size() == 1);
   CHECK(window.shrink(1, kSecond).count == 0);  // Their time was over anyway.
