@@ -16,6 +16,7 @@
 #include "server/broker/loop/watched_work.h"
 #include "server/broker/session/access.h"
 #include "server/broker/session/session.h"
+#include "server/core/cluster/affected_topics.h"
 #include "server/core/cluster/problem_kinds.h"
 
 namespace andyx::server {
@@ -60,6 +61,25 @@ void add_unavailable_topics(const Node& node, const Image& image, Problems& all)
     found.set_topic(**topic);
     found.nodes = {node.config.node_id};
     found.subject = std::to_string(node.config.node_id);
+  }
+}
+
+// Every node updates its affected topics here, so that it does not keep outdated metadata. The time
+// is the subject, so that accepting a loss never hides a later one.
+void add_given_up_topics(const Node& node, const Image& image, Problems& all) {
+  const TopicConditions affected = node.problems->affected_topics(image);
+  if (!node.controller->leading()) return;
+  for (const auto& [id, condition] : affected) {
+    if (condition.given_up_us == 0) continue;
+    const auto topic = image.find_topic(id);
+    Problem& found = all.emplace_back(
+        problems::kMessagesGivenUp,
+        fmt::format(
+            "topic {} has lost the messages that were stored only on a disk that was given up",
+            short_topic_name(topic->name.path())));
+    found.set_topic(*topic);
+    found.subject = std::to_string(condition.given_up_us);
+    found.since_us = condition.given_up_us;
   }
 }
 
@@ -161,6 +181,7 @@ Problems own_problems(const Node& node) {
   std::ranges::move(node.expired.list(*image, node.config.node_id), std::back_inserter(polled));
   add_disk_problems(node, polled);
   add_unavailable_topics(node, *image, polled);
+  add_given_up_topics(node, *image, polled);
   add_clock_problem(node, polled);
   add_certificate_problem(node, polled);
   add_connection_problem(node, polled);

@@ -18,7 +18,7 @@ void record_cluster_problems(CoreLoop& loop) {
   const bool is_controller = node.controller->leading();
   if (!is_controller && node.controller->leader() != 0) return node.problems->report("cluster", {});
   find_cluster_condition(loop, [&node, is_controller](const ClusterCondition& cluster) {
-    Problems found = cluster_problems(cluster, {});
+    Problems found = cluster_problems(cluster, {}, *node.controller->image(), net::wall_time_us());
     if (!is_controller)
       std::erase_if(found,
                     [](const Problem& one) { return one.code != problems::kNoController.code; });
@@ -40,6 +40,7 @@ void schedule_problem_check(CoreLoop& loop, std::uint64_t number) {
     const Node& node = loop.node();
     if (node.stopping || loop.draining()) return;
     own_problems(node);
+    node.incidents.save();
     record_cluster_problems(loop);
     if (!node.controller->leading())
       node.problems->report("survey", {});

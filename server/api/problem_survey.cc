@@ -27,7 +27,7 @@
 namespace andyx::server {
 namespace {
 
-// A transaction is a problem after both Kafka's default timeout and this share of its own.
+// A transaction is a problem after both Kafka's default timeout and this percentage of its timeout.
 constexpr std::uint64_t kLongTransactionMs = 60'000, kLongTransactionPercent = 80;
 
 struct SurveyFindings {
@@ -38,6 +38,7 @@ struct SurveyFindings {
   Lagging raised;   // requested separately, because a node with a slow disk can still report these
   Lagging lagging;  // only subscriptions whose lag is not tolerated
   std::vector<std::pair<TopicId, std::string>> dead_letter_topics;  // with the paths of the sources
+  std::vector<const Topic*> expiring_topics;  // those of `image` that have a hard retention
   std::vector<StoredTransaction> open_transactions;
   SharedSurvey topics = std::make_shared<const TopicSurvey>();
 };
@@ -63,10 +64,10 @@ void add_lag_problem(const LaggingSubscription& one, const SurveyFindings& findi
   // The lag that has built up since a group's last commit says nothing about its consumers.
   const std::uint64_t uncommitted_ms =
       group != nullptr ? std::min(elapsed_since_ms(group->committed_us), one.lag_ms) : 0;
-  const bool has_stopped_committing = uncommitted_ms > kLongCommitIntervalMs;
+  const bool has_stopped = group != nullptr && has_stopped_committing(*group, one.lag_ms);
   const bool lacks_consumer = reason.code == "no_consumer";
   const TopicSurvey& survey = *findings.topics;
-  if (lacks_consumer && (group == nullptr || !group->assigns_itself || has_stopped_committing)) {
+  if (lacks_consumer && (group == nullptr || !group->assigns_itself || has_stopped)) {
     add(problems::kNoConsumer, "has no consumer");
   } else if (reason.code == "paused") {
     add(problems::kSubscriptionBlocked, "is paused",
@@ -76,7 +77,7 @@ void add_lag_problem(const LaggingSubscription& one, const SurveyFindings& findi
     add(problems::kSubscriptionBlocked, fmt::format("is blocked: {}", reason.description));
   } else if (reason.code == "open_transaction") {
     return;  // The transaction has its own problem.
-  } else if (has_stopped_committing) {
+  } else if (has_stopped) {
     add(problems::kFallingBehind, "has members, but is not advancing",
         "Check the log of its consumers.");
   } else if (one.lag_ms - uncommitted_ms >= tolerated_lag_ms(*findings.image, *one.topic) &&
@@ -117,6 +118,22 @@ void add_dead_letter_problems(const SurveyFindings& findings, Problems& all) {
   }
 }
 
+// The default lag does not count, because a topic may keep its messages only for seconds by design.
+void add_long_tolerances(const SurveyFindings& findings, Problems& all) {
+  for (const Topic* topic : findings.expiring_topics) {
+    const auto tolerated_ms = configured_lag_ms(*findings.image, *topic);
+    const auto hard_ms = static_cast<std::uint64_t>(topic->effective.retention.hard_ms);
+    if (!tolerated_ms || *tolerated_ms < hard_ms ||
+        (topic->subscriptions.empty() && findings.groups->of(topic->id).empty()))
+      continue;
+    all.emplace_back(problems::kLagExceedsRetention,
+                     fmt::format("topic {} tolerates a lag of {}, but deletes messages after {}",
+                                 short_topic_name(topic->name.path()),
+                                 short_duration_ms(*tolerated_ms), short_duration_ms(hard_ms)))
+        .set_topic(*topic);
+  }
+}
+
 ProblemReport full_report(const SurveyFindings& findings) {
   const Lagging& lagging = findings.lagging;
   ProblemReport report{.omitted = findings.raised.omitted_problems};
@@ -126,12 +143,14 @@ ProblemReport full_report(const SurveyFindings& findings) {
     }
   }
   Problems& all = report.problems;
-  if (findings.cluster) all = cluster_problems(*findings.cluster, report.silent);
+  if (findings.cluster)
+    all = cluster_problems(*findings.cluster, report.silent, *findings.image, net::wall_time_us());
   for (const Lagging* from : {&findings.raised, &lagging})
     all.insert(all.end(), from->problems.begin(), from->problems.end());
   for (const StoredTransaction& open : findings.open_transactions)
     add_transaction_problem(open, all);
   add_dead_letter_problems(findings, all);
+  add_long_tolerances(findings, all);
   for (const LaggingSubscription& one : lagging.subscriptions) add_lag_problem(one, findings, all);
   merge_problems(all);
   std::map<std::string, TimeUs> start_times;
@@ -144,7 +163,8 @@ ProblemReport full_report(const SurveyFindings& findings) {
 }
 
 // Returns the topics whose rates or dead letters are needed.
-std::vector<TopicId> select_topics(const Image& image, SurveyFindings& findings) {
+std::vector<TopicId> select_topics(SurveyFindings& findings) {
+  const Image& image = *findings.image;
   auto& subscriptions = findings.lagging.subscriptions;
   std::erase_if(subscriptions, [&image](const LaggingSubscription& one) {
     return one.lag_ms < tolerated_lag_ms(image, *one.topic) || tracks_dead_letters(one.name);
@@ -154,7 +174,10 @@ std::vector<TopicId> select_topics(const Image& image, SurveyFindings& findings)
   topics.reserve(subscriptions.size());
   for (const LaggingSubscription& one : subscriptions) topics.push_back(one.topic->id);
   for (const Topic& topic : image.topics) {
-    if (!is_dead_letter_topic(topic.name.topic)) continue;
+    if (!is_dead_letter_topic(topic.name.topic)) {
+      if (topic.effective.retention.hard_ms >= 0) findings.expiring_topics.push_back(&topic);
+      continue;
+    }
     if (auto source = dead_letter_source(image, topic.name.path())) {
       findings.dead_letter_topics.emplace_back(topic.id, std::move(*source));
       topics.push_back(topic.id);
@@ -209,7 +232,7 @@ void survey_problems(CoreLoop& here, const ProblemQuery& query, ProblemsDone don
                        });
   collect_lagging(here, {.topic = query.topic}, [&here, findings, all](Lagging lagging) {
     findings->lagging = std::move(lagging);
-    collect_survey(here, select_topics(here.image(), *findings), true,
+    collect_survey(here, select_topics(*findings), true,
                    [findings, all](const Result<SharedSurvey>& survey) {
                      if (survey) findings->topics = *survey;
                    });

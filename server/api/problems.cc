@@ -1,11 +1,8 @@
 #include "server/api/problems.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
-#include "protocol/base/count_text.h"
 #include "protocol/base/duration_text.h"
 #include "protocol/base/try_done.h"
 #include "server/api/own_problems.h"
@@ -16,6 +13,7 @@
 #include "server/core/cluster/cluster_problems.h"
 #include "server/core/cluster/problem_kinds.h"
 #include "server/core/cluster/released_notes.h"
+#include "server/core/cluster/visible_topics.h"
 #include "server/core/metadata/problem_mutes.h"
 
 namespace andyx::server {
@@ -34,69 +32,19 @@ bool concerns_topic(const Problem& one, const std::string& topic) {
           problem_kind(one.code).origin == ProblemOrigin::kCluster);
 }
 
-// Leaves only the messages that failovers have discarded from the topics that the session may see.
-void hide_foreign_discards(const Session& session, Problems& all) {
-  const auto total = std::ranges::find(all, problems::kMessagesDiscarded.code, &Problem::code);
-  if (total == all.end()) return;
-  std::uint64_t messages = 0;
-  for (const Topic& topic : session.image().topics_by_id) {
-    std::uint64_t of_topic = 0;
-    for (const PartitionRecord& partition : topic.partitions())
-      of_topic += partition.discarded.count();
-    if (of_topic > 0 && session.access().shows(session, topic)) messages += of_topic;
-  }
-  total->summary = discard_problem(messages).summary;
-  total->messages = messages;
-  if (messages == 0) all.erase(total);
-}
-
-// Adds the topics without a main that the session may see and has asked for to the cluster's total,
-// or removes the total if there are none. It remains for an internal topic, on which all others
-// depend. The partitions on offline disks have their own problems, except on nodes before 0.7.0.
-void name_unavailable_topics(const Session& session, const std::string& wanted, Problems& all) {
-  constexpr std::size_t kMaxNamed = 10;
-  const auto is_unavailable = [](const Problem& one) {
-    return one.code == problems::kPartitionsUnavailable.code;
-  };
-  const auto total = std::ranges::find_if(
-      all, [&](const Problem& one) { return is_unavailable(one) && one.topic.empty(); });
-  if (total == all.end()) return;
-  // If a topic is wanted, the nodes have left out the problems of all others.
-  bool is_known = !wanted.empty() || std::ranges::count_if(all, is_unavailable) > 1;
-  bool is_relevant =
-      session.image().feature_level < FeatureLevel::kVersion070 ||
-      std::ranges::any_of(
-          all,
-          [&](const Problem& one) { return is_unavailable(one) && one.tenant == kOperatorsOnly; });
-  for (const Topic& topic : session.image().topics_by_id) {
-    std::size_t count = 0;
-    for (const PartitionRecord& partition : topic.partitions())
-      count += partition.main == 0 ? 1 : 0;
-    if (count == 0) continue;
-    is_known = true;
-    is_relevant = is_relevant || topic.internal();
-    const std::string path = topic.name.path();
-    if (topic.internal() || (!wanted.empty() && path != wanted) ||
-        !session.access().shows(session, topic))
-      continue;
-    is_relevant = true;
-    if (total->effects.size() < kMaxNamed)
-      total->effects.push_back(fmt::format("Topic {} has {} without a main.",
-                                           short_topic_name(path), count_text(count, "partition")));
-  }
-  if (is_known && !is_relevant) all.erase(total);
-}
-
 ProblemReport visible_report(Session& session, const std::string& topic, ProblemReport report) {
   const TimeUs now_us = net::wall_time_us();
-  name_unavailable_topics(session, topic, report.problems);
+  VisibleTopics visible(
+      session.image(), session.loop().node().problems->affected_topics(session.image()), topic,
+      [&session](const Topic& one) { return session.access().shows(session, one); });
+  visible.name_unavailable_topics(report.problems);
   std::erase_if(report.problems, [&](const Problem& one) {
     return !concerns_topic(one, topic) || !(is_problem_of_node(one) || shows_problem(session, one));
   });
   apply_mutes(report.problems, session.image(), now_us);
   if (!shows_node_details(session)) {
     hide_node_details(report.problems);
-    hide_foreign_discards(session, report.problems);
+    visible.keep_what_affects_them(report.problems);
   }
   for (Problem& one : report.problems) {
     one.summary = as_sentence(std::move(one.summary));
@@ -266,7 +214,7 @@ void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, 
           if (one.code == wanted.problem || one.id() == wanted.problem)
             mutes.push_back({one.id(), until_us, one.is_error,
                              wanted.accepts_loss
-                                 ? one.messages
+                                 ? one.accepted_messages()
                                  : find_mute(here.image(), one.id()).accepted_messages,
                              one.topic_id, fingerprint_for_mute(one, wanted)});
         }

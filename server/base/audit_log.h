@@ -1,5 +1,5 @@
 // Who has done what, and who was not allowed to: a line of JSON for each, in a file that rotates.
-// Written by a thread of its own; events that it cannot write in time, or at all, are counted.
+// Written by a dedicated thread; events that it cannot write in time, or at all, are counted.
 // Any thread.
 #pragma once
 

@@ -4,6 +4,7 @@
 
 #include "protocol/net/loop.h"
 #include "server/base/log.h"
+#include "server/core/cluster/affected_topics.h"
 
 namespace andyx::server {
 
@@ -44,6 +45,12 @@ void NodeProblems::report(const std::string& source, Problems found) {
   if (changes > kMaxLoggedChanges)
     log::warn("more problems have begun or ended; run andyx-cli problems",
               {{"count", changes - kMaxLoggedChanges}});
+}
+
+TopicConditions NodeProblems::affected_topics(const Image& image) {
+  const std::scoped_lock lock(topics_mutex_);
+  if (!topics_) topics_ = std::make_shared<AffectedTopics>();
+  return topics_->update(image);
 }
 
 Problems NodeProblems::list() const {

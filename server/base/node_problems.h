@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 
@@ -13,11 +14,17 @@
 
 namespace andyx::server {
 
+class AffectedTopics;
+struct TopicCondition;
+
 class NodeProblems {
  public:
   // Replaces what `source` has reported before, so an empty list clears its problems.
   void report(const std::string& source, Problems found);
   Problems list() const;
+  // Returns TopicConditions. The work depends on the changes since the previous call, and on the
+  // size of the result.
+  std::map<TopicId, TopicCondition> affected_topics(const Image& image);
 
   // The controller repeats the expensive survey only while its metrics are being read.
   void metrics_were_read() { were_metrics_read_ = true; }
@@ -29,6 +36,8 @@ class NodeProblems {
   std::map<std::string, Problems> sources_;
   std::map<std::string, Problem> merged_;  // by id
   std::atomic<bool> were_metrics_read_{false};
+  std::mutex topics_mutex_;
+  std::shared_ptr<AffectedTopics> topics_;  // null until the first use
 };
 
 }  // namespace andyx::server

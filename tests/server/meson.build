@@ -113,6 +113,7 @@ core_suites = {
     'core/cluster/mirror_watch_test.cc',
     'core/cluster/problem_test.cc',
     'core/cluster/cluster_problems_test.cc',
+    'core/cluster/visible_topics_test.cc',
     'core/cluster/divergence_test.cc',
     'core/cluster/formation_test.cc',
     'core/cluster/key_index_moves_test.cc',

@@ -97,8 +97,8 @@ def test_a_last_replica_waits_for_its_disk(start_node: Callable[..., Node], tmp_
     for options in ("--disks", added), ():
         restart(node, *options)
         wait_for(lambda: "4 without a main" in note(node))
-        await_problem(node, "disk_failed", nodes=[1])
-        await_problem(node, "replicas_offline", nodes=[1])
+        node.cli("problems", "mute", await_problem(node, "disk_failed", nodes=[1])["id"], "--for", "1h")
+        await_problem(node, "replicas_offline", nodes=[1], muted_until=None)
         results = [node.try_cli("--timeout", "2s", "read", "t", "-p", str(index)) for index in range(8)]
         assert sorted(each.returncode == 0 for each in results) == [False] * 4 + [True] * 4
     assert not list(added.iterdir())

@@ -18,6 +18,12 @@ namespace {
 constexpr std::size_t kCursorShare =
     4;  // cursors can have this fraction of the messages' bytes in flight
 
+// Unlike has_other_complete_replica(), this also counts the replicas that are offline.
+bool is_only_complete_replica(const PartitionRecord& record, NodeId node) {
+  return record.in_sync.size() + record.eligible.size() == 1 &&
+         (holds(record.in_sync, node) || holds(record.eligible, node));
+}
+
 // Returns a function that calls `done` when it has been called `count` times.
 std::function<void()> after_calls(std::size_t count, const std::function<void()>& done) {
   return [left = std::make_shared<std::size_t>(count), done] {
@@ -243,6 +249,18 @@ std::function<void(const Status&)> LoopDisks::then_reopen(PartitionId id) {
   };
 }
 
+// The record comes before the loss, so that no crash can leave a loss without it.
+void LoopDisks::note_loss(PartitionId id, TopicId topic) {
+  loop_.node().controller->propose(
+      NoteGivenUpCommand{topic}, [this, id, reopen = then_reopen(id)](const Status& status) {
+        loop_.net_loop().post([this, id, is_noted = status.has_value()] {
+          if (const auto found = offline_.find(id); found != offline_.end())
+            found->second.is_loss_noted = is_noted;
+        });
+        reopen(status);
+      });
+}
+
 // A replica starts again empty, but only once the metadata says that nothing depends on it.
 void LoopDisks::restore_replicas() {
   const Image& image = loop_.image();
@@ -292,7 +310,11 @@ void LoopDisks::restore_replicas() {
       replica.was_last = true;
       if (!accepts_loss) continue;
     }
-    if (is_counted_on(record, replica) && record.replicas.size() > 1) {
+    if (!replica.is_loss_noted && is_only_complete_replica(record, self) &&
+        image.feature_level >= NoteGivenUpCommand::kLevel) {
+      replica.is_busy = true;
+      note_loss(id, replica.topic);
+    } else if (is_counted_on(record, replica) && record.replicas.size() > 1) {
       replica.is_busy = true;
       loop_.node().controller->propose(
           LoseReplicaCommand{replica.topic, replica.index, self, record.main_epoch, accepts_loss},

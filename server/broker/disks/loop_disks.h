@@ -82,6 +82,7 @@ class LoopDisks {
     MainEpoch closed_in = 0;  // the mains of later epochs have never heard from it
     bool is_busy = false;
     bool was_last = false;  // at some time, no other online replica had all its messages
+    bool is_loss_noted = false;
   };
   // A replica that was open when its disk failed. If it catches up elsewhere without any change of
   // the main, then nothing was lost, and the copy on that disk is no longer needed.
@@ -103,6 +104,7 @@ class LoopDisks {
   bool is_counted_on(const PartitionRecord& record, const OfflineReplica& replica) const;
   bool is_safe_elsewhere(const PartitionRecord& record) const;
   bool has_ended(Loss& loss);
+  void note_loss(PartitionId id, TopicId topic);
   std::function<void(const Status&)> then_reopen(PartitionId id);
 
   CoreLoop& loop_;

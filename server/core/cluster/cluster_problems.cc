@@ -41,26 +41,39 @@ Problem offline_problem(const ClusterCondition& cluster) {
   return found;
 }
 
-// Reports the state of the partitions as effects if offline or sick nodes explain it.
-void add_availability_problems(const ClusterCondition& cluster, Problems& reported, Problems& all) {
-  const Problems unavailable = take_problems(reported, {&problems::kPartitionsUnavailable});
-  const Problems under_replicated = take_problems(reported, {&problems::kUnderReplicated});
-  Problems causes = take_problems(
-      reported, {&problems::kNodeUnreachable, &problems::kNodeSlow, &problems::kNodeUnstable,
-                 &problems::kConnectionsFailing, &problems::kLinkFailing});
-  take_problems(reported, {&problems::kNodeOffline});  // It only counts the nodes.
-  if (Problem offline = offline_problem(cluster); !offline.nodes.empty())
-    causes.insert(causes.begin(), std::move(offline));
-  const auto cause = std::ranges::find(causes, true, &Problem::is_error);
-  const bool is_explained = cause != causes.end();
-  if (is_explained) {
-    add_effects(*cause, unavailable);
-    add_effects(*cause, under_replicated);
+bool is_unmuted_error(const Problem& one) { return one.is_error && one.muted_until_us == 0; }
+
+// Returns whether under-replication only repeats that the nodes of `causes` are offline or sick.
+bool only_repeats(const Problem& under_replicated, const Problems& causes) {
+  return !under_replicated.is_error &&
+         std::ranges::all_of(under_replicated.nodes, [&causes](NodeId node) {
+           return std::ranges::any_of(causes, [node](const Problem& cause) {
+             return cause.is_error && std::ranges::count(cause.nodes, node) > 0;
+           });
+         });
+}
+
+// Reports the state of the partitions as effects if offline or sick nodes explain it. A muted cause
+// keeps only the effects that it always has, so that a mute for maintenance is sufficient.
+void add_availability_problems(Problems& reported, Problems& all) {
+  Problems unavailable = take_problems(reported, {&problems::kPartitionsUnavailable});
+  Problems under_replicated = take_problems(reported, {&problems::kUnderReplicated});
+  Problems causes =
+      take_problems(reported, {&problems::kNodeOffline, &problems::kNodeUnreachable,
+                               &problems::kNodeSlow, &problems::kNodeUnstable,
+                               &problems::kConnectionsFailing, &problems::kLinkFailing});
+  auto cause = std::ranges::find_if(causes, is_unmuted_error);
+  const bool explains_all = cause != causes.end();
+  if (!explains_all) cause = std::ranges::find(causes, true, &Problem::is_error);
+  if (cause != causes.end()) {
+    if (explains_all) add_effects(*cause, std::exchange(unavailable, {}));
+    if (explains_all ||
+        (under_replicated.size() == 1 && only_repeats(under_replicated.front(), causes)))
+      add_effects(*cause, std::exchange(under_replicated, {}));
     add_effects(*cause, take_problems(reported, {&problems::kVotersOffline}));
   }
   std::ranges::move(causes, std::back_inserter(all));
-  if (is_explained) return;
-  all.insert(all.end(), unavailable.begin(), unavailable.end());
+  std::ranges::move(unavailable, std::back_inserter(all));
   if (under_replicated.empty()) return;
   // The last one covers all affected partitions, and the first one is the most severe.
   Problem& found = all.emplace_back(under_replicated.back());
@@ -68,6 +81,22 @@ void add_availability_problems(const ClusterCondition& cluster, Problems& report
   if (under_replicated.size() > 1)
     found.summary =
         as_sentence(under_replicated.front().summary) + ' ' + as_sentence(found.summary);
+}
+
+// Reports the replicas that a node cannot use as effects of its failed disk, unless that is muted.
+void add_effects_of_failed_disks(Problems& reported) {
+  Problems effects =
+      take_problems(reported, {&problems::kReplicasOffline, &problems::kReplicasDamaged});
+  for (Problem& effect : effects) {
+    const auto disk = std::ranges::find_if(reported, [&effect](const Problem& one) {
+      return one.code == problems::kDiskFailed.code && one.nodes == effect.nodes &&
+             one.muted_until_us == 0;
+    });
+    if (disk == reported.end())
+      reported.push_back(std::move(effect));
+    else
+      disk->effects.push_back(as_sentence(effect.summary));
+  }
 }
 
 bool has_sick_verdict(const ClusterCondition& cluster, NodeId node) {
@@ -138,9 +167,14 @@ void hide_node_details(Problems& all) {
   }
 }
 
-Problems cluster_problems(const ClusterCondition& cluster, const std::vector<NodeId>& silent) {
+Problems cluster_problems(const ClusterCondition& cluster, const std::vector<NodeId>& silent,
+                          const Image& image, TimeUs now_us) {
   Problems all;
   Problems reported = cluster.problems;
+  take_problems(reported, {&problems::kNodeOffline});  // It only counts the nodes.
+  if (Problem offline = offline_problem(cluster); !offline.nodes.empty())
+    reported.insert(reported.begin(), std::move(offline));
+  apply_mutes(reported, image, now_us);
   if (const Problems why = take_problems(reported, {&problems::kNoController});
       !why.empty() || cluster.controller == 0) {
     Problem& lost =
@@ -151,7 +185,8 @@ Problems cluster_problems(const ClusterCondition& cluster, const std::vector<Nod
           fmt::format("These nodes do not respond: {}.", fmt::join(silent, ", ")));
     lost.nodes = silent;
   }
-  add_availability_problems(cluster, reported, all);
+  add_availability_problems(reported, all);
+  add_effects_of_failed_disks(reported);
   std::ranges::move(reported, std::back_inserter(all));
   for (const ClusterCondition::Member& node : cluster.nodes) {
     if (!node.is_alive) continue;

@@ -27,8 +27,10 @@ struct ClusterCondition {
   std::vector<Member> nodes{};
 };
 
-// `silent` lists the nodes that have not reported their own problems.
-Problems cluster_problems(const ClusterCondition& cluster, const std::vector<NodeId>& silent);
+// `silent` lists the nodes that have not reported their own problems. A problem that is muted in
+// `image` does not take other conditions as its effects, because that would mute them too.
+Problems cluster_problems(const ClusterCondition& cluster, const std::vector<NodeId>& silent,
+                          const Image& image, TimeUs now_us);
 Problem silent_node_problem(NodeId node);
 Problem discard_problem(std::uint64_t messages);
 

@@ -8,11 +8,11 @@
 #include <utility>
 
 #include "protocol/base/count_text.h"
-#include "protocol/base/drain_note.h"
+#include "server/core/cluster/affected_topics.h"
+#include "server/core/cluster/member_problems.h"
 #include "server/core/cluster/problem_kinds.h"
 #include "server/core/cluster/voters.h"
 #include "server/core/cluster/zones.h"
-#include "server/core/metadata/unready_indexes.h"
 
 namespace andyx::server {
 namespace {
@@ -56,20 +56,7 @@ std::size_t count_nodes(const Image& image, NodeTest test) {
   return count;
 }
 
-bool is_broker(const NodeRecord& node) { return (node.roles & kBrokerRole) != 0; }
 bool is_away(const NodeRecord& node) { return !node.alive; }
-bool takes_copies(const NodeRecord& node) {
-  return is_broker(node) && node.alive && !node.draining;
-}
-
-// A copy that is wanted, but has no node that it could lie on, is not missing.
-bool is_under_replicated(const Topic& topic, const PartitionRecord& partition,
-                         std::size_t brokers) {
-  const std::size_t wanted = std::min<std::size_t>(topic.wanted_replicas(partition), brokers);
-  if (topic.async) return partition.in_sync.empty() || partition.replicas.size() < wanted;
-  return partition.in_sync.size() < std::max<std::size_t>(wanted, 1);
-}
-
 std::size_t online_voters(const Image& image, const ClusterFacts& facts) {
   return static_cast<std::size_t>(std::ranges::count_if(facts.voters, [&](NodeId id) {
     const auto node = image.find_node(id);
@@ -182,7 +169,7 @@ void note_kafka_listeners(const Image& image, Problems& all) {
   std::map<std::string, NodesByAddress> listeners;
   std::vector<const NodeRecord*> brokers;
   for (const NodeRecord& node : image.nodes) {
-    if (!node.alive || !is_broker(node) || node.kafka_listeners.empty()) continue;
+    if (!node.alive || (node.roles & kBrokerRole) == 0 || node.kafka_listeners.empty()) continue;
     brokers.push_back(&node);
     for (const KafkaListener& listener : node.kafka_listeners)
       listeners[listener.name][{listener.host, listener.port}].push_back(node.id);
@@ -219,216 +206,8 @@ void note_zones(const ClusterSummary& summary, Problems& all) {
                      "the metadata voters are not spread evenly over the zones");
 }
 
-// A replica can move only while its partition has a main. Returns an empty string if all partitions
-// of the offline `node` have one.
-std::string why_replicas_are_stranded(const Image& image, NodeId node) {
-  std::size_t count = 0;
-  std::string first;
-  for (const Topic& topic : image.topics) {
-    for (const PartitionRecord& partition : topic.partitions()) {
-      if (partition.main == 0 && holds(partition.replicas, node) && count++ == 0)
-        first = topic.name.path() + " partition " + std::to_string(partition.index);
-    }
-  }
-  if (count == 0) return {};
-  return "cannot be emptied: it is offline, and no other in-sync replica is online for " + first +
-         (count == 1 ? "" : " and " + count_text(count - 1, "other partition")) +
-         ". Start the node again. If its disk is lost, run andyx-cli cluster replace " +
-         std::to_string(node) +
-         " --accept-data-loss and start the node with an empty data directory. Alternatively, "
-         "elect a replica that is not in sync with andyx-cli cluster elect TOPIC PARTITION --to "
-         "NODE --accept-data-loss, or delete the affected topics";
-}
-
-// Topics that want more copies than there are other nodes keep those on a node that drains: how
-// many, and the first.
-std::pair<std::size_t, const Topic*> topics_that_stay(const Image& image, NodeId node,
-                                                      std::size_t brokers) {
-  const auto here = [node](const PartitionRecord& partition) {
-    return std::ranges::find(partition.replicas, node) != partition.replicas.end();
-  };
-  std::pair<std::size_t, const Topic*> found;
-  for (const Topic& topic : image.topics_by_id) {
-    if (topic.replication_factor > brokers && std::ranges::any_of(topic.partitions(), here) &&
-        found.first++ == 0)
-      found.second = &topic;
-  }
-  return found;
-}
-
-// Adds nothing while the replicas of the draining node are moving.
-void note_drain(const Image& image, NodeId node, Problems& all) {
-  if (image.loads.of(node).copies == 0) {
-    all.push_back(node_problem(problems::kNodeDrained, node, "is drained and can be removed"));
-  } else if (const std::string why = why_not_emptied(image, node); !why.empty()) {
-    all.push_back(
-        node_problem(problems::kDrainBlocked, node, std::string(kDrainBlockedNote) + why));
-  }
-}
-
-// Returns why a node leads nothing any more although it is there.
-std::optional<Problem> why_it_leads_nothing(NodeId node, const ClusterFacts& facts) {
-  if (const auto found = facts.astray.find(node); found != facts.astray.end())
-    return node_problem(problems::kMetadataDiverged, node, found->second);
-  const auto found = facts.reports.find(node);
-  if (found == facts.reports.end()) return {};
-  const NodeReport& report = found->second;
-  if (!report.metadata_stopped.empty()) {
-    return node_problem(problems::kMetadataStopped, node,
-                        "no longer receives metadata updates: " + report.metadata_stopped);
-  }
-  if (!report.storage_problem.empty()) {
-    return node_problem(problems::kStorageStopped, node,
-                        "cannot store messages: " + report.storage_problem);
-  }
-  return {};
-}
-
 bool has_controller(const ClusterFacts& facts) {
   return facts.silence.empty() && facts.controller != 0;
-}
-
-bool is_stopping(NodeId node, const ClusterFacts& facts) {
-  const auto found = facts.reports.find(node);
-  return found != facts.reports.end() && found->second.stopping;
-}
-
-bool is_held(NodeId node, const ClusterFacts& facts) { return facts.hold && node == facts.self; }
-
-Problem hold_problem(NodeId node, const Error& hold) {
-  std::string note = "is not ready: " + hold.message;
-  if (const std::string_view remedy = hold.remedy(); !remedy.empty())
-    note.append(". ").append(remedy);
-  return node_problem(problems::kNodeNotReady, node, note);
-}
-
-// Counts partitions for a note, and names the first one.
-struct NotedPartitions {
-  std::size_t count = 0;
-  std::string first;
-
-  void add(const Image& image, const PartitionRef& ref) {
-    if (count++ > 0) return;
-    first = image.find_topic(ref.topic)->name.path() + " partition " + std::to_string(ref.index);
-  }
-  std::string text() const {
-    return count == 1 ? first : first + " and " + count_text(count - 1, "other partition");
-  }
-};
-
-// Returns the partitions of a list that `node` has reported.
-std::vector<PartitionRef> reported_partitions(const Image& image, NodeId node,
-                                              const std::vector<PartitionId>& ids) {
-  std::vector<PartitionRef> refs;
-  for (const PartitionId id : ids) {
-    if (const PartitionRef* ref = image.loads.replicas_of(node).find(id)) refs.push_back(*ref);
-  }
-  return refs;
-}
-
-void note_key_indexes(const Image& image, NodeId node, const NodeReport& report, Problems& all) {
-  NotedPartitions failing, of_mains, of_followers;
-  for (const PartitionRef& ref : reported_partitions(image, node, report.unready_indexes)) {
-    if (std::ranges::binary_search(report.failing_indexes, ref.id))
-      failing.add(image, ref);
-    else
-      (image.partition(ref).main == node ? of_mains : of_followers).add(image, ref);
-  }
-  if (failing.count > 0) {
-    all.push_back(node_problem(
-        problems::kKeyIndexFailing, node,
-        "cannot update the key index of " + failing.text() +
-            ", so compaction is held back and key requests can fail: see its log for the "
-            "cause, and check its disks"));
-  }
-  if (of_mains.count > 0) {
-    all.push_back(
-        node_problem(problems::kKeyIndexBuilding, node,
-                     "is building the key index of " + of_mains.text() +
-                         " as the main, so key requests fail: andyx-cli topic describe shows the "
-                         "progress, and transaction list any transaction that holds it back",
-                     "main"));
-  }
-  if (of_followers.count > 0) {
-    all.push_back(node_problem(
-        problems::kKeyIndexBuilding, node,
-        "is building the key index of " + of_followers.text() +
-            " as a follower: a move of the main to this node waits for it, for up to " +
-            std::to_string(kAwaitKeyIndexMs / 60'000) + " minutes",
-        "follower"));
-  }
-}
-
-void note_awaited_indexes(const Image& image, NodeId draining, const ClusterFacts& facts,
-                          Problems& all) {
-  for (const auto& [node, report] : facts.reports) {
-    NotedPartitions awaited;
-    for (const PartitionRef& ref : reported_partitions(image, node, report.unready_indexes)) {
-      if (node != draining && image.partition(ref).main == draining) awaited.add(image, ref);
-    }
-    if (awaited.count == 0) continue;
-    all.push_back(node_problem(problems::kDrainWaiting, draining,
-                               "waits up to " + std::to_string(kAwaitKeyIndexMs / 60'000) +
-                                   " minutes for the key index of " + awaited.text() + " on node " +
-                                   std::to_string(node),
-                               std::to_string(node)));
-  }
-}
-
-void note_report(const Image& image, const NodeRecord& node, const NodeReport& report,
-                 const ClusterFacts& facts, Problems& all) {
-  all.insert(all.end(), report.disk_problems.begin(), report.disk_problems.end());
-  note_key_indexes(image, node.id, report, all);
-  if (node.draining) note_awaited_indexes(image, node.id, facts, all);
-  if (!report.damaged.empty()) {
-    all.push_back(node_problem(
-        problems::kReplicasDamaged, node.id,
-        std::string(report.disk_problems.empty() ? "has corrupt data in"
-                                                 : "has a disk problem or corrupt data in") +
-            " its replicas of " + count_text(report.damaged.size(), "partition") +
-            ", or cannot open them; its log has the cause and the remedy"));
-  }
-  if (report.expired > 0) {
-    all.push_back(
-        node_problem(problems::kRetentionLoss, node.id,
-                     "deleted " + count_text(report.expired, "unacknowledged message") +
-                         " through retention within the last day: let consumers catch up, or "
-                         "extend retention; andyx-cli subscription describe shows the affected "
-                         "subscriptions, and topic describe NAME.dead shows deleted dead letters"));
-  }
-}
-
-Problems problems_of_node(const Image& image, const NodeRecord& node, const ClusterFacts& facts) {
-  Problems all;
-  const auto add = [&](const ProblemKind& kind, std::string_view note) {
-    all.push_back(node_problem(kind, node.id, note));
-  };
-  if (node.draining) note_drain(image, node.id, all);
-  if (is_held(node.id, facts)) all.push_back(hold_problem(node.id, *facts.hold));
-  if (node.demoted_by_operator) {
-    add(problems::kNodeDemoted,
-        "was demoted by an operator: to let it lead partitions again, run andyx-cli cluster demote " +
-            std::to_string(node.id) + " --off");
-  }
-  if (node.left_behind) {
-    add(problems::kNodeLeftBehind,
-        "was absent when the cluster moved to new addresses or was forked: start it with a join "
-        "list that contains the new addresses, or drain and remove it");
-  }
-  if (node.replaceable) {
-    add(problems::kReplacementAwaited,
-        "is waiting to be replaced, and the loss of its disk has been accepted: start it with an "
-        "empty data directory");
-  }
-  if (!node.alive) {
-    if (facts.astray.contains(node.id)) add(problems::kMetadataDiverged, facts.astray.at(node.id));
-    return all;
-  }
-  if (is_stopping(node.id, facts)) add(problems::kNodeStopping, "is shutting down");
-  if (auto why = why_it_leads_nothing(node.id, facts)) all.push_back(std::move(*why));
-  if (const auto found = facts.reports.find(node.id); found != facts.reports.end())
-    note_report(image, node, found->second, facts, all);
-  return all;
 }
 
 void note_partitions(const PartitionCounts& counts, Problems& all) {
@@ -520,41 +299,17 @@ bool metadata_in_database(const Image& image) {
   return somebody_has_them;
 }
 
-std::string why_not_emptied(const Image& image, NodeId node) {
-  if (image.loads.of(node).copies == 0) return {};
-  if (const auto record = image.find_node(node); record && !record->alive) {
-    if (std::string why = why_replicas_are_stranded(image, node); !why.empty()) return why;
-  }
-  std::size_t takers = 0, brokers = 0;  // the others that do now, and that will when they are back
-  for (const NodeRecord& other : image.nodes) {
-    if (other.id == node) continue;
-    takers += takes_copies(other) ? 1 : 0;
-    brokers += is_broker(other) && !other.draining ? 1 : 0;
-  }
-  if (takers == 0) return "no other node can take over its replicas: add a node";
-  const auto [topics, topic] = topics_that_stay(image, node, brokers);
-  if (topics == 0) return {};
-  const std::string name = topic->name.path(), left = std::to_string(brokers);
-  const std::string wants =
-      topics == 1 ? " requires " + count_text(topic->replication_factor, "replica")
-                  : " and " + count_text(topics - 1, "other topic") + " require more replicas";
-  return "cannot be emptied: topic " + name + wants + ", but only " + count_text(brokers, "node") +
-         " would remain. Add a node, or lower the replication factor" +
-         (topics == 1 ? "" : " of each") + ": andyx-cli topic alter " + name +
-         " --replication-factor " + left;
-}
-
 PartitionCounts count_partitions(const Image& image) {
-  const std::size_t brokers = count_nodes(image, is_broker);
+  const std::size_t brokers = count_broker_nodes(image);
   PartitionCounts counts{.zone_violations = count_zone_violations(image)};
   for (const Topic& topic : image.topics_by_id) {
     for (const PartitionRecord& partition : topic.partitions()) {
       ++counts.partitions;
-      counts.discarded += partition.discarded.count();
-      if (partition.main == 0) ++counts.without_main;
-      if (partition.main != 0 && partition.in_sync.size() < partition.min_in_sync)
-        ++counts.below_min_in_sync;
-      if (!is_under_replicated(topic, partition, brokers)) continue;
+      const TopicCondition condition = partition_condition(topic, partition, brokers);
+      counts.discarded += condition.discarded;
+      counts.without_main += condition.without_main;
+      counts.below_min_in_sync += condition.below_min_in_sync;
+      if (condition.under_replicated == 0) continue;
       ++counts.under_replicated;
       for (const NodeId node : partition.replicas) {
         if (!topic.async && !holds(partition.in_sync, node)) counts.lagging_nodes.insert(node);

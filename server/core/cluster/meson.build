@@ -22,4 +22,7 @@ cluster_core_sources = files(
   'verdicts.cc',
   'voters.cc',
   'whereabouts.cc',
+  'affected_topics.cc',
+  'member_problems.cc',
+  'visible_topics.cc',
 )

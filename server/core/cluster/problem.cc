@@ -136,7 +136,7 @@ void merge_problems(Problems& all) {
       continue;
     }
     Problem& first = all[position->second];
-    // Each node counts only the messages of its own partitions.
+    // Each node counts only the messages of the partitions that it leads.
     if (one.topic_id != 0 && one.messages > 0 && one.nodes != first.nodes &&
         one.summary != first.summary && first.effects.size() < kMaxMergedEffects)
       first.effects.push_back(as_sentence(one.summary));
@@ -159,7 +159,7 @@ void apply_mutes(Problems& all, const Image& image, TimeUs now_us) {
   }
   std::erase_if(all, [&image](const Problem& one) {
     const std::uint64_t accepted = find_mute(image, one.id()).accepted_messages;
-    return has_exact_loss(one) && accepted != 0 && accepted == one.messages;
+    return has_exact_loss(one) && accepted == one.accepted_messages();
   });
 }
 

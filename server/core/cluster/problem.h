@@ -59,6 +59,8 @@ struct Problem {
   std::string id() const;
   // Returns a number that changes if the same id stands for new trouble, or 0 if it never does.
   std::uint64_t fingerprint() const;
+  // Returns what accepting this loss stores. It is never 0, even if the messages cannot be counted.
+  std::uint64_t accepted_messages() const { return messages == 0 ? 1 : messages; }
 };
 using Problems = std::vector<Problem>;
 

@@ -68,14 +68,15 @@ inline constexpr ProblemKind kCertificateExpiring{
         "Replace the files named by tls-cert and tls-key, or by tls-ca. The node reloads them without a restart."};
 inline constexpr ProblemKind kPartitionsUnavailable{
     .code = "partitions_unavailable",
-    .meaning = "Partitions have no main (leader) although all nodes are online.",
+    .meaning =
+        "Partitions have no main (leader), or are on an offline disk. If an offline or sick node explains it, it is listed only while that problem is muted.",
     .remedy = "If this persists, check the nodes that hold their replicas.",
     .origin = ProblemOrigin::kCluster,
     .is_error = true};
 inline constexpr ProblemKind kUnderReplicated{
     .code = "under_replicated",
     .meaning =
-        "Partitions have too few in-sync replicas although all nodes are online. It is an error if they have fewer than min-in-sync.",
+        "Partitions have too few in-sync replicas, and no other listed problem explains it. It is an error if they have fewer than min-in-sync.",
     .remedy = "Replicas catch up automatically while their nodes are online.",
     .origin = ProblemOrigin::kCluster};
 inline constexpr ProblemKind kNodeNote{
@@ -196,7 +197,7 @@ inline constexpr ProblemKind kDiskDrained =
 inline constexpr ProblemKind kReplicasOffline = of_node(
     {.code = "replicas_offline",
      .meaning =
-         "A node cannot serve partitions that it should lead, because they are on an offline disk.",
+         "A node cannot serve partitions that it should lead, because they are on an offline disk. It is an effect of disk_failed unless that is muted.",
      .remedy = "Follow the remedy of the problem disk_failed."});
 inline constexpr ProblemKind kReplicasDamaged = of_node(
     {.code = "replicas_damaged",
@@ -300,6 +301,14 @@ inline constexpr ProblemKind kMessagesDiscarded{
         "To prevent this, produce with acks quorum or set min-acks to quorum, and do not use async topics. If a disk was outdated, raise replica-wait-ms. andyx-cli topic describe counts the messages, and the main's log has their offsets. When you have dealt with the loss, run andyx-cli problems accept messages_discarded.",
     .origin = ProblemOrigin::kCluster,
     .is_loss = true};
+inline constexpr ProblemKind kMessagesGivenUp{
+    .code = "messages_given_up",
+    .meaning =
+        "The last replica with all messages of a partition was given up together with its disk. The number of lost messages is not known.",
+    .remedy =
+        "Restore the topic from the last backup before the failure, or send the messages again. When you have dealt with the loss, run andyx-cli problems accept with the id of this problem.",
+    .is_error = true,
+    .is_loss = true};
 inline constexpr ProblemKind kNodeSilent{
     .code = "node_silent",
     .meaning = "A node is online, but did not report its problems and partitions in time.",
@@ -325,8 +334,14 @@ inline constexpr ProblemKind kSubscriptionBlocked{
 inline constexpr ProblemKind kFallingBehind{
     .code = "falling_behind",
     .meaning =
-        "Messages arrive faster than a subscription consumes them, and one has waited for more than a minute. It also reports a Kafka group that is 15 minutes behind and not committing.",
+        "Messages arrive faster than a subscription consumes them, and one has waited for more than a minute. It also reports a Kafka group that is stuck in a partition, or that is 15 minutes behind and not committing.",
     .remedy = "Start more consumers, or find out why they are slow.",
+    .origin = ProblemOrigin::kSurvey};
+inline constexpr ProblemKind kLagExceedsRetention{
+    .code = "tolerated_lag_too_long",
+    .meaning =
+        "A topic has consumers, and its tolerated-lag-ms is not shorter than its hard retention. Messages would be deleted before their lag is reported.",
+    .remedy = "Lower the topic's tolerated-lag-ms, or extend its hard retention.",
     .origin = ProblemOrigin::kSurvey};
 inline constexpr ProblemKind kDeadLetters{
     .code = "dead_letters",
@@ -485,7 +500,7 @@ inline constexpr ProblemKind kPartitionerMismatch{
 inline constexpr ProblemKind kMessageIdsForgotten{
     .code = "message_ids_forgotten",
     .meaning =
-        "A node lacks the memory for all message ids in a topic's deduplication window, so a repeated message can be stored twice.",
+        "A node lacks the memory for all message ids in a topic's deduplication window, so a repeated message can be stored twice. The problem ends an hour after the last such id.",
     .remedy = "Raise memory-limit, or shorten the topic's dedup-window-ms."};
 inline constexpr ProblemKind kInvalidMessageTime{
     .code = "invalid_message_time",
@@ -659,11 +674,13 @@ inline constexpr std::array kAll{&kNoController,
                                  &kRetentionLoss,
                                  &kLowDisk,
                                  &kMessagesDiscarded,
+                                 &kMessagesGivenUp,
                                  &kNodeSilent,
                                  &kGroupsMissing,
                                  &kNoConsumer,
                                  &kSubscriptionBlocked,
                                  &kFallingBehind,
+                                 &kLagExceedsRetention,
                                  &kDeadLetters,
                                  &kOpenTransaction,
                                  &kMessagesLost,

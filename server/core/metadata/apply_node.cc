@@ -7,6 +7,7 @@
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/metadata/deleted_topics.h"
+#include "server/core/metadata/given_up.h"
 #include "server/core/metadata/key_versions.h"
 #include "server/core/metadata/lineage.h"
 #include "server/core/metadata/removed_nodes.h"
@@ -52,16 +53,18 @@ void take_incarnation(Image& image, const RegisterNodeCommand& command, bool out
 // from another replica that is online, or empty if it has no other replica.
 void take_empty_disk(Image& image, const RegisterNodeCommand& command, TimeUs time_us) {
   const NodeId node = command.node_id;
-  std::set<TopicId> outdated;
+  std::set<TopicId> outdated, given_up;
   change_partitions(image, node, [&](const Topic& topic, ReplicationRecord& record) {
     node_registered(record, node, command.incarnation, false);
     if (record.main != 0 || !record.eligible.empty()) return;
+    given_up.insert(topic.id);
     const auto best = std::ranges::find_if(record.replicas, [&](const ReplicaMember& member) {
       return member.alive && (member.node != node || record.replicas.size() == 1);
     });
     if (best != record.replicas.end() && force_main(record, best->node)) outdated.insert(topic.id);
   });
   for (const TopicId topic : outdated) note_older_state(image, topic, time_us);
+  for (const TopicId topic : given_up) note_given_up(image, topic, time_us);
 }
 
 // The same incarnation, after its session was given up.

@@ -544,6 +544,13 @@ struct NoteOutputsCommand {
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
+// Records that the last complete replica of one of the topic's partitions is being given up.
+struct NoteGivenUpCommand {
+  TopicId topic_id = 0;
+  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
 // Records the time at which a producer of the topic has used acks `main`.
 struct NoteAcksMainCommand {
   TopicId topic_id = 0;
@@ -607,7 +614,7 @@ struct Command
             SetClientQuotasCommand, LoseReplicaCommand, ChangePartitionsCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
             ConfigureSubjectCommand, SalvageTopicCommand, MuteProblemsCommand, NoteOutputsCommand,
-            JudgeNodeCommand, DemoteNodeCommand, NoteAcksMainCommand> {
+            JudgeNodeCommand, DemoteNodeCommand, NoteAcksMainCommand, NoteGivenUpCommand> {
   using OneOf::OneOf;
 };
 
@@ -628,7 +635,8 @@ struct Wish
             ConfigureClusterCommand, SetClientQuotasCommand, LoseReplicaCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
             ConfigureSubjectCommand, CatchUpProposal, SalvageTopicCommand, MuteProblemsCommand,
-            NoteOutputsCommand, JudgeNodeCommand, DemoteNodeCommand, NoteAcksMainCommand> {
+            NoteOutputsCommand, JudgeNodeCommand, DemoteNodeCommand, NoteAcksMainCommand,
+            NoteGivenUpCommand> {
   using OneOf::OneOf;
 };
 

@@ -1,6 +1,7 @@
 # The image and what changes it: pure.
 metadata_core_sources = files(
   'acks_main.cc',
+  'given_up.cc',
   'acl.cc',
   'apply.cc',
   'apply_acl.cc',

@@ -67,7 +67,7 @@ struct Observed {
     ClusterCondition cluster{.controller = facts.controller, .problems = std::move(reported)};
     for (const NodeRecord& node : image.nodes)
       cluster.nodes.push_back({node.id, "host", std::string(status_word(node, facts)), node.alive});
-    Problems all = cluster_problems(cluster, {});
+    Problems all = cluster_problems(cluster, {}, image, 0);
     apply_mutes(all, image, 0);
     return all;
   }
@@ -291,13 +291,52 @@ TEST_CASE("a tenant sees only the errors of nodes, and none of their details") {
   });
 }
 
+TEST_CASE("a muted offline node hides only what it always causes") {
+  Cluster cluster(3);
+  REQUIRE(cluster.create("triple", 1, 3).status);
+  const NodeId main = cluster.at().main, lost = (main % 3) + 1, third = (lost % 3) + 1;
+  REQUIRE(cluster.propose({main, third}).status);
+  std::string_view revealed;
+  SUBCASE("its own replicas") {}
+  SUBCASE("a partition without a main") {
+    REQUIRE(cluster.create("single", 3, 1).status);
+    revealed = problems::kPartitionsUnavailable.code;
+  }
+  SUBCASE("a replica on another node") {
+    REQUIRE(cluster.propose({main}).status);
+    revealed = problems::kUnderReplicated.code;
+  }
+  REQUIRE(cluster.lose(lost).status);
+  Observed observed;
+  observed.image = cluster.image();
+  observed.image.feature_level = kSupportedFeatureLevel;
+  REQUIRE(observed.listed().size() == 1);
+  observed.mute_by_id(with_code(observed.listed(), problems::kNodeOffline.code));
+  Problems all = observed.listed();
+  std::erase_if(all, [](const Problem& one) { return one.muted_until_us != 0; });
+  REQUIRE(all.size() == (revealed.empty() ? 0 : 1));
+  if (!revealed.empty()) CHECK(all.front().code == revealed);
+}
+
+TEST_CASE_FIXTURE(Observed, "a failed disk includes its unusable replicas unless it is muted") {
+  facts.reports[2].disk_problems = {node_problem(problems::kDiskFailed, 2, "has lost /a", "/a"),
+                                    node_problem(problems::kReplicasOffline, 2, "cannot serve")};
+  facts.reports[2].damaged = facts.reports[3].damaged = partition_if(true);
+  const Problems all = listed();
+  CHECK(all.size() == 2);
+  CHECK(with_code(all, problems::kDiskFailed.code).effects.size() == 2);
+  CHECK(with_code(all, problems::kReplicasDamaged.code).nodes == std::vector<NodeId>{3});
+  mute({std::string(problems::kDiskFailed.code), 100, true});
+  CHECK(std::ranges::count(listed(), 0, &Problem::muted_until_us) == 3);
+}
+
 TEST_CASE("small and large disks are low when little of them is left") {
   constexpr std::uint64_t kMb = 1'000'000;
   const auto is_low = [](std::uint64_t size_mb, std::uint64_t used_percent) {
     const std::uint64_t used = size_mb * kMb / 100 * used_percent;
     const ClusterCondition cluster{
         .controller = 1, .nodes = {{1, "host", "online", true, used, (size_mb * kMb) - used}}};
-    return !cluster_problems(cluster, {}).empty();
+    return !cluster_problems(cluster, {}, Image{}, 0).empty();
   };
   CHECK_FALSE(is_low(4'000, 7));
   CHECK_FALSE(is_low(4'000, 70));

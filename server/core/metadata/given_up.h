@@ -1,0 +1,15 @@
+// Which topics have lost the last complete replica of a partition together with its disk. Nobody
+// can count those messages, so only the time is recorded. It is a setting that no client can set or
+// list. Pure; any thread.
+#pragma once
+
+#include "server/core/metadata/image.h"
+
+namespace andyx::server {
+
+// Returns the time of the topic's latest such loss, or 0 if it has had none.
+TimeUs given_up_us(const Topic& topic);
+// Records a loss with a time that differs from all earlier ones. Does nothing below level 5.
+void note_given_up(Image& image, TopicId topic, TimeUs now_us);
+
+}  // namespace andyx::server
