@@ -14,10 +14,11 @@ from typing import Any
 
 import confluent_kafka as kafka
 import pytest
+from harness.cluster import LONG_FAILURE_TIMEOUT
 
 from support.nodes import Cluster, free_address
 from support.packages import REPOSITORY, SERVER, program
-from support.problems import await_problem
+from support.problems import await_cleared, await_problem
 from support.waiting import PATIENCE_S, wait_for
 
 BALANCER, PASSWORD = "192.0.2.1", "a good password"
@@ -118,9 +119,16 @@ def test_clients_behind_haproxy_lose_nothing_in_a_failover(
     wait_for(lambda: {(each.host, each.port) for each in late.list_topics(timeout=PATIENCE_S).brokers.values()} == remaining)
 
 
+@pytest.mark.failover
 def test_a_shared_address_and_a_missing_listener_are_reported(new_cluster: Callable[..., Cluster]) -> None:
-    cluster = new_cluster("--kafka-advertise", free_address(), size=2)
+    cluster = new_cluster(*LONG_FAILURE_TIMEOUT, "--kafka-advertise", free_address(), size=2)
     cluster[1].options += ["--kafka-listen", f"{cluster[1].kafka},external={free_address()}"]
     cluster.start()
     assert "listener default" in await_problem(cluster[1], "kafka_address_shared", nodes=[1, 2])["summary"]
     assert "listener external" in await_problem(cluster[1], "kafka_listener_missing", nodes=[2])["summary"]
+    second = cluster[2]
+    second.stop()
+    second.options[second.options.index("--kafka-advertise") + 1] = free_address()
+    second.options += ["--kafka-listen", f"{second.kafka},external={free_address()}"]
+    cluster.start()
+    await_cleared(cluster[1], "kafka_address_shared", "kafka_listener_missing")

@@ -8,10 +8,12 @@ from typing import Any
 import pytest
 from confluent_kafka import ElectionType, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient
+from harness.cluster import LONG_FAILURE_TIMEOUT
 
 from support.aging import metrics
+from support.faulty_disk import FOREVER_MS, Call, FaultyDisk
 from support.nodes import Cluster, Node
-from support.problems import await_problem
+from support.problems import await_cleared, await_problem
 from support.waiting import PATIENCE_S, wait_for
 
 UPDATES = "".join(json.dumps({"key": f"k{number % 2}", "payload": str(number)}) + "\n" for number in range(100))
@@ -143,3 +145,24 @@ def test_the_main_stays_until_another_index_is_ready(cluster: Cluster) -> None:
     wait_for(lambda: len(index_problems(main)) == 1, "one follower to recover")
     main.stop()
     assert cluster.main_of("t") is first
+
+
+@pytest.mark.failover
+def test_a_drain_waits_until_the_follower_has_built_its_index(new_cluster: Callable[..., Cluster]) -> None:
+    cluster = new_cluster(*LONG_FAILURE_TIMEOUT, size=2)
+    main, follower = cluster
+    cluster.start()
+    disk = FaultyDisk(follower, follower.data / "keys")
+    follower.restart()
+    cluster.create_topic("t", 1, "--replication-factor", "2")
+    cluster.elect("t", main)
+    main.cli("produce", "t", "--input", "json", stdin=UPDATES)
+    disk.delay(Call.MKDIR | Call.LIST | Call.OPEN | Call.OPEN_TO_WRITE, FOREVER_MS)
+    try:
+        main.cli("topic", "settings", "t", "--set", "key-index=true")
+        await_problem(main, "key_index_building", nodes=[follower.id])
+        main.cli("cluster", "drain", str(main.id))
+        await_problem(main, "drain_waiting", nodes=[main.id])
+    finally:
+        disk.repair()
+    await_cleared(main, "key_index_building", "drain_waiting")

@@ -188,3 +188,8 @@ def test_a_failed_disk_is_listed_in_a_mixed_cluster(new_cluster: Callable[..., C
     for node in cluster:
         wait_for(lambda node=node: str(disk) in await_problem(node, "node_note", nodes=[2])["summary"], "the note about the disk")
     await_problem(upgraded, "cluster_note" if old_id == 1 else "upgrade_incomplete")
+    if old_id == 2:
+        cluster[2].stop()
+        install(cluster[2], SERVER)
+        cluster[2].start()
+        await_cleared(upgraded, "upgrade_incomplete")

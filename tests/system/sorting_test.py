@@ -107,6 +107,7 @@ def test_a_stalled_sorter_is_a_warning_until_it_resumes(small_node: Node) -> Non
     wait_for(lambda: "sorting has resumed" in node.log() and cause not in node.cli("cluster", "status"), "the end of the warning")
     assert cause not in node.cli("node", "status")
     assert problems() == []
+    await_cleared(node, "sorting_behind")
     assert metrics(node, "andyx_disk_sorting_stalled") == [0]
     assert node.log().count(cause) == 1
 
