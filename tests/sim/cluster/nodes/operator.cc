@@ -67,7 +67,8 @@ bool Operator::end_late_drains() {
   return has_found;
 }
 
-void Operator::await_no_problems(bool has_backlogs, bool changes_partitioners) {
+void Operator::await_no_problems(bool has_backlogs,
+                                 const std::vector<std::string_view>& expected_codes) {
   cluster_.await("problem-remains", [&]() -> std::string {
     end_late_drains();
     const auto listed = admin_.problems();
@@ -78,14 +79,7 @@ void Operator::await_no_problems(bool has_backlogs, bool changes_partitioners) {
           kind.origin == server::ProblemOrigin::kSurvey && !problem.topic.empty();
       // It lasts for five minutes, and several workloads let locks expire.
       if (problem.code == "locks_expiring") continue;
-      // These last for an hour or more. Runs turn deduplication off, and replace the disks of
-      // mains.
-      if (problem.code == "message_ids_ignored" || problem.code == "messages_at_risk") continue;
-      // A single node that others have joined gets its list only when it restarts.
-      if (problem.code == "join_missing") continue;
-      // It lasts for a day, and producers use the previous setting until they refresh their
-      // metadata.
-      if (changes_partitioners && problem.code == "partitioner_mismatch") continue;
+      if (std::ranges::count(expected_codes, problem.code) > 0) continue;
       if (!kind.is_loss && !(has_backlogs && is_backlog) && !awaits_operator(problem))
         return problem.id + ": " + problem.summary;
     }

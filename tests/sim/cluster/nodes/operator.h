@@ -21,8 +21,9 @@ class Operator {
   // Ends the drains of requests that timed out and took effect late. Returns whether there were
   // any.
   bool end_late_drains();
-  // Waits until only losses are listed. With `has_backlogs`, the workloads have left messages.
-  void await_no_problems(bool has_backlogs, bool changes_partitioners = false);
+  // Waits until only losses and the expected codes are listed. With `has_backlogs`, the workloads
+  // have left messages.
+  void await_no_problems(bool has_backlogs, const std::vector<std::string_view>& expected_codes);
   // Creates and deletes a topic.
   void change_metadata();
   void create_topic(const std::string& name, std::uint32_t partitions);

@@ -27,6 +27,8 @@ class Scenario {
   void inject(const FaultKind& kind);
   void inject_each(Timing timing);
   void recover();
+  // Returns the codes of the problems that this run can cause, and that outlast it.
+  std::vector<std::string_view> lasting_problems() const;
 
   Choices choices_;
   Rng rng_ = random_stream("faults");
@@ -38,6 +40,26 @@ class Scenario {
   std::vector<net::Thread> faults_;
   bool is_in_procedure_ = false, is_lost_ = false;
 };
+
+std::vector<std::string_view> Scenario::lasting_problems() const {
+  const auto has_feature = [this](std::string_view name) {
+    return std::ranges::count(choices_.plan.features, name) > 0;
+  };
+  const auto has_workload = [this](std::string_view name) {
+    return std::ranges::count(choices_.workloads, name, &WorkloadKind::name) > 0;
+  };
+  std::vector<std::string_view> codes;
+  // Producers use the previous setting until they refresh their metadata.
+  if (has_feature("partitioners")) codes.emplace_back("partitioner_mismatch");
+  // The feature turns deduplication off while its producers send ids.
+  if (has_feature("message-ids")) codes.emplace_back("message_ids_ignored");
+  // Only these workloads use acks main. A failed main can lose its disk or its replica.
+  if (is_faulty() && (has_workload("weak-acks") || has_workload("kafka-log")))
+    codes.emplace_back("messages_at_risk");
+  // A single node that others have joined gets its list only when it restarts.
+  if (choices_.plan.nodes == 1) codes.emplace_back("join_missing");
+  return codes;
+}
 
 void Scenario::run(Time duration) {
   if (!is_faulty()) forbid_lost_nodes(cluster_);
@@ -70,7 +92,7 @@ void Scenario::run(Time duration) {
   cluster_.await("replicas-differ", [this] { return logs_.find_difference(); });
   cluster_.await("leaked-log", [this] { return logs_.find_leak(); });
   operator_->await_no_problems(choices_.plan.features.empty() || workloads_.size() > 1,
-                               std::ranges::count(choices_.plan.features, "partitioners") > 0);
+                               lasting_problems());
   inject_each(Timing::kFinal);
   operator_->change_metadata();
   const auto disaster = std::ranges::find(choices_.faults, Timing::kDisaster, &FaultKind::timing);
