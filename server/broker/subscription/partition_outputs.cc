@@ -97,8 +97,9 @@ void PartitionOutputs::report_outputs() {
   const std::uint64_t now_ms = loop.net_loop().now_ms();
   if (now_ms < next_report_ms_ || loop.node().replication == nullptr) return;
   next_report_ms_ = now_ms + kRetryOutputsMs;
-  if (loop.image().feature_level >= FeatureLevel::kVersion070 &&
-      !has_had_outputs(partition_.topic()))
+  // The partition's own copy of its topic is not replaced when only that record changes.
+  const auto topic = loop.image().find_topic(partition_.topic_id());
+  if (topic && loop.image().feature_level >= FeatureLevel::kVersion070 && !has_had_outputs(*topic))
     loop.node().replication->report_outputs(partition_.topic_id());
 }
 
