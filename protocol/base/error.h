@@ -134,6 +134,7 @@ enum class ErrorCause : std::uint8_t {
   kClusterReplaced = 6,        // A request timed out because another cluster has the address.
   kExternalSystem = 7,         // The source of a mirror or an import rejected the credentials.
   kObjectWithheld = 8,         // An object store is throttling, or has archived the object.
+  kReferenceMissing = 9,       // A schema uses a name that neither it nor its references define.
 };
 
 struct Error {

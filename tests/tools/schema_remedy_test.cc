@@ -27,9 +27,15 @@ TEST_CASE("the remedy for a rejected schema file names the cause") {
            {kJson, "{\"type\": \"object\",\n}", line_2, "Remove the comma"},
            {kProtobuf, "// \u00A0\nmessage\u00A0A {}", "line 2, column 8", "Line 2 contains"},
            {kAvro, "\"Integer\"", "the type 'Integer'" + unknown, "If you mean Avro's own type"},
+           {kJson, R"({"$ref": "item.json"})", "", "If another file defines it"},
+           {kProtobuf, R"(import "item.proto"; message A { optional Item item = 1; })", "",
+            "If another file defines it"},
            {kAvro, "\"Item\"", "the type 'Item'" + unknown, "If another file defines it"}}) {
     const Json json = formats::parse_json(file.text, formats::kMaxNesting).value_or(Json());
-    const std::string remedy = invalid_schema_remedy(file.type, file.text, json, file.message);
+    const auto parsed = formats::parse_schema({file.type, file.text, {}});
+    const Error error{.message = file.message,
+                      .cause = parsed ? ErrorCause::kUnspecified : parsed.error().cause};
+    const std::string remedy = invalid_schema_remedy(file.type, file.text, json, error);
     INFO(file.text, ": ", remedy);
     CHECK(remedy.starts_with(file.remedy));
   }

@@ -133,8 +133,13 @@ TEST_CASE("an import copies a schema only after its references") {
   SUBCASE("a collision") {
     target.set(imported, R"({"error_code":42205})", 422);
     CHECK(run().not_copied.size() == 2);
-    CHECK(target.targets == Targets{listed, imported, reserved, reserved});
+    const std::string mode = "/mode/b%2Fc?defaultToGlobal=true";
+    CHECK(target.targets == Targets{listed, imported, mode, reserved, reserved});
     CHECK(run().collided);
+    target.set(reserved, R"({"error_code":42205})", 422);
+    CHECK(run().collided);
+    target.set(mode, R"({"mode":"READONLY"})");
+    CHECK_FALSE(run().collided);
   }
   SUBCASE("a cycle, a rule set or an invalid response") {
     for (const char* content :

@@ -82,7 +82,8 @@ class Parser {
             ErrorCode::kBadArgument,
             fmt::format("in the reference {}: {}", quote(dependency.name), failure_.message()));
     }
-    if (!document(source.text)) return fail(ErrorCode::kBadArgument, failure_.message());
+    if (!document(source.text))
+      return fail(ErrorCode::kBadArgument, failure_.message(), "", cause_);
     result_.text = out_.plain().substr(document_start_);
     result_.normalized_text = out_.normalized().substr(document_start_);
     if (result_.text.size() > kMaxSchemaBytes)
@@ -200,6 +201,7 @@ class Parser {
     const DocumentDefinitions::Entry* later = index_->find(full_name);
     if (!later) later = index_->find(name);
     if (later) return complex_type(*later, space, depth, result);
+    cause_ = ErrorCause::kReferenceMissing;
     return failure_.set(
         fmt::format("the type {} is unknown; define it, or add a reference", quote(name)));
   }
@@ -402,6 +404,7 @@ class Parser {
   ParsedSchema result_;
   SchemaWriter out_;  // It has the dependencies, followed by the schema.
   Failure failure_;
+  ErrorCause cause_ = ErrorCause::kUnspecified;
   std::map<std::string, Definition> definitions_;
   const Json* document_ = nullptr;
   std::optional<DocumentDefinitions> index_;

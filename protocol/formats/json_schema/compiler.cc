@@ -67,7 +67,10 @@ class Compiler {
     model_.memory_bytes += bytes;
   }
   void set_error(Node& node, const InvalidKeyword& invalid) {
-    if (node.error.empty()) node.error = invalid.what();
+    if (node.error.empty()) {
+      node.error = invalid.what();
+      node.lacks_reference = invalid.lacks_reference;
+    }
     account(node.error.size());
   }
   std::string resolve(std::string_view base, std::string_view location) {
@@ -374,10 +377,12 @@ class Compiler {
   void link(const Reference& reference) {
     const auto require = [&](bool is_found) {
       if (is_found) return;
-      throw InvalidKeyword(fmt::format(
-          "{}: '{}' is neither in the schema nor among its references; schemas are never "
-          "downloaded, so register the target and add a reference with its name",
-          reference.field.path, excerpt(reference.field.string())));
+      throw InvalidKeyword(
+          fmt::format(
+              "{}: '{}' is neither in the schema nor among its references; schemas are never "
+              "downloaded, so register the target and add a reference with its name",
+              reference.field.path, excerpt(reference.field.string())),
+          /*is_reference_missing=*/true);
     };
     const Uri uri(reference.field.string());
     Resource* resource = reference.resource;

@@ -11,7 +11,10 @@ namespace andyx::formats::json_schema {
 
 // Reports invalid input or an exceeded limit. It never leaves this folder.
 struct Failure : std::runtime_error {
-  using std::runtime_error::runtime_error;
+  explicit Failure(const std::string& text, bool is_reference_missing = false)
+      : std::runtime_error(text), lacks_reference(is_reference_missing) {}
+
+  bool lacks_reference;
 };
 
 // Bounds work. A step is about as long as checking a value against one simple subschema.

@@ -128,7 +128,8 @@ Result<SchemaPointer> parse_json_schema(const SchemaSource& source) {
   try {
     return std::make_shared<json_schema::JsonSchema>(source);
   } catch (const json_schema::Failure& failure) {
-    return fail(ErrorCode::kBadArgument, fmt::format("invalid JSON Schema: {}", failure.what()));
+    return fail(ErrorCode::kBadArgument, fmt::format("invalid JSON Schema: {}", failure.what()), "",
+                failure.lacks_reference ? ErrorCause::kReferenceMissing : ErrorCause::kUnspecified);
   }
 }
 

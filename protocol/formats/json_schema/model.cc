@@ -97,7 +97,7 @@ Model::Model(const SchemaSource& source) {
   compile_nodes(source, *this);
   const Nodes reachable = reachable_nodes(*this);
   for (const Node* node : reachable) {
-    if (!node->error.empty()) throw Failure(node->error);
+    if (!node->error.empty()) throw Failure(node->error, node->lacks_reference);
     if (node->dynamic_ref) is_dynamic = true;
   }
 

@@ -95,7 +95,8 @@ struct Union {
 // A subschema. A null pointer stands for an absent keyword.
 struct Node {
   std::string path;
-  std::string error;  // Only a node that no value can reach has one.
+  std::string error;             // Only a node that no value can reach has one.
+  bool lacks_reference = false;  // is the cause of that error
   const Resource* resource = nullptr;
   // Two nodes mean the same if their types and shapes are equal, and so on for their children.
   std::string shape;

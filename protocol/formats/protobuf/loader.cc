@@ -113,13 +113,12 @@ class Loader {
       }
       model_.source = add_source("default", source_.text);
     } catch (const Rejection& error) {
-      const std::string hint =
-          missing_import_.empty()
-              ? ""
-              : fmt::format("; import '{}': the schema has no reference with this name",
-                            excerpt(missing_import_));
-      if (importing_.empty()) reject("{}{}", error.what(), hint);
-      reject("import '{}': {}{}", excerpt(importing_.back()), error.what(), hint);
+      const std::string place =
+          importing_.empty() ? "" : fmt::format("import '{}': ", excerpt(importing_.back()));
+      if (missing_import_.empty()) reject("{}{}", place, error.what());
+      throw MissingImport(
+          fmt::format("{}{}; import '{}': the schema has no reference with this name", place,
+                      error.what(), excerpt(missing_import_)));
     }
     model_.file = only_reexports(*model_.source) ? model_.source->dependency(0) : model_.source;
     std::erase_if(model_.types, [&](const Type* type) { return type->file() != model_.file; });

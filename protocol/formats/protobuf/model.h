@@ -24,6 +24,9 @@ using Field = pb::FieldDescriptor;
 struct Rejection : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
+struct MissingImport : Rejection {
+  using Rejection::Rejection;
+};
 
 template <typename... Arguments>
 [[noreturn]] void reject(fmt::format_string<Arguments...> format, Arguments&&... arguments) {

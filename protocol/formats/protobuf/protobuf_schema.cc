@@ -140,9 +140,11 @@ Result<SchemaPointer> parse_protobuf(const SchemaSource& source) {
     return std::make_shared<proto::ProtobufSchema>(source);
   } catch (const std::exception& error) {
     // The library also throws if one of its assertions fails.
+    const bool lacks_import = dynamic_cast<const proto::MissingImport*>(&error) != nullptr;
     return fail(ErrorCode::kBadArgument,
                 "invalid Protobuf schema: " + proto::excerpt(error.what(), 450),
-                "Correct the schema or its references.");
+                "Correct the schema or its references.",
+                lacks_import ? ErrorCause::kReferenceMissing : ErrorCause::kUnspecified);
   }
 }
 

@@ -70,14 +70,18 @@ Result<Json> post_schema(Session& session, const SchemaOptions& options,
     return fail(ErrorCode::kBadArgument,
                 "'" + options.file + "' is a registry's response or request, not a schema",
                 "Extract the schema with jq -r .schema, and pass its format with --type.");
-  auto result = registry_of(session).call(
-      "POST", target,
-      {{"schemaType", formats::kSchemaTypeNames.at(static_cast<std::size_t>(*options.type))},
-       {"schema", *text},
-       {"references", options.references}});
+  const Registry registry = registry_of(session);
+  const Json request{
+      {"schemaType", formats::kSchemaTypeNames.at(static_cast<std::size_t>(*options.type))},
+      {"schema", *text},
+      {"references", options.references}};
+  auto result = registry.call("POST", target, request);
   if (!result && result.error().code == ErrorCode::kBadArgument) {
+    // The API has one error code for all invalid schemas, but the parser knows the cause.
+    if (const auto parsed = registry.parse(request); !parsed)
+      result.error().cause = parsed.error().cause;
     result.error().specific_remedy =
-        invalid_schema_remedy(*options.type, *text, file, result.error().message);
+        invalid_schema_remedy(*options.type, *text, file, result.error());
   }
   return result;
 }

@@ -219,8 +219,10 @@ class RegistryImport {
     const auto stored =
         target_.call("POST", subject_path(subject) + "/versions?import=true", *body);
     // The API has one error code for a collision and for a locked registry.
-    report_.collided |= !stored && stored.error().code == ErrorCode::kSchemaConflict &&
-                        !stored.error().message.contains("READONLY");
+    if (!stored && stored.error().code == ErrorCode::kSchemaConflict && !report_.collided) {
+      const auto mode = target_.get("/mode/" + uri_encode(subject) + "?defaultToGlobal=true");
+      report_.collided = !mode || text_member(*mode, "mode") != "READONLY";
+    }
     ANDYX_TRY(stored);
     copied_ids_.insert(state.id);
     if (existing != nullptr && existing->deleted && !state.deleted)

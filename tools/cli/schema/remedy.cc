@@ -48,7 +48,8 @@ std::string misspelled_avro_type(std::string_view message) {
 }  // namespace
 
 std::string invalid_schema_remedy(formats::SchemaType type, std::string_view text, const Json& file,
-                                  std::string_view message) {
+                                  const Error& error) {
+  const std::string_view message = error.message;
   const std::string_view start =
       text.substr(std::min(text.size(), text.find_first_not_of(kSchemaBlanks)));
   if (start.empty()) return "The file is empty, so check its path and the program that wrote it.";
@@ -67,7 +68,7 @@ std::string invalid_schema_remedy(formats::SchemaType type, std::string_view tex
       (kind == "record" || kind == "enum" || kind == "fixed" || kind == "map" || file.is_array() ||
        file.is_string()))
     return "The file looks like an Avro schema, so pass --type avro.";
-  if (message.contains("add a reference") || message.contains("no reference with this name")) {
+  if (error.cause == ErrorCause::kReferenceMissing) {
     const std::string meant =
         type == formats::SchemaType::kAvro ? misspelled_avro_type(message) : "";
     return (meant.empty() ? ""

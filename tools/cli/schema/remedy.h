@@ -8,8 +8,8 @@
 
 namespace andyx::cli {
 
-// `file` is `text` as JSON, or null if it is not JSON. `message` is the registry's error.
+// `file` is `text` as JSON, or null if it is not JSON. `error` is the registry's.
 std::string invalid_schema_remedy(formats::SchemaType type, std::string_view text, const Json& file,
-                                  std::string_view message);
+                                  const Error& error);
 
 }  // namespace andyx::cli
