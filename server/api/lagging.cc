@@ -31,6 +31,7 @@ namespace {
 
 // Partitions whose oldest unanswered message may have to be read, for each loop and look.
 constexpr std::size_t kMostAges = 1'000;
+constexpr std::string_view kToleratedLagKey = "tolerated-lag-ms";
 
 bool is_worse(const LaggingSubscription& one, const LaggingSubscription& other) {
   return std::pair(one.lag_ms, one.lag_messages) > std::pair(other.lag_ms, other.lag_messages);
@@ -180,14 +181,22 @@ void look_at_groups(CoreLoop& loop, const GroupsByTopic& groups, Part& part, con
   }
 }
 
+// Holds `keep` until the groups have a position where they have not committed.
+void find_owed_offsets(CoreLoop& loop, const GroupsByTopic& groups, const Keep& keep) {
+  for (const auto& [id, partition] : broker_of(loop).partitions()) {
+    if (!partition->is_main()) continue;
+    for (const auto& group : groups.monitored(partition->topic()))
+      first_owed_offset(*partition, *group, keep);
+  }
+}
+
 void add_stuck_groups(Lagging& lagging) {
   for (LaggingSubscription& one : lagging.subscriptions) {
     if (one.stuck_partitions.empty()) continue;
     std::ranges::sort(one.stuck_partitions);
     Problem& found = lagging.problems.emplace_back(lag_problem(
         problems::kFallingBehind, one,
-        fmt::format("keeps committing, but is not advancing in partition {}",
-                    one.stuck_partitions.front()),
+        fmt::format("is not advancing in partition {}", one.stuck_partitions.front()),
         "Check the log of its consumers. If they cannot process the next message, stop them, and skip it with andyx-cli group reset."));
     found.partitions = one.stuck_partitions;
   }
@@ -244,16 +253,23 @@ void lagging_here(CoreLoop& here, const LaggingQuery& query, Done<Lagging> done)
           CoreLoop& loop = *here.node().loops[i];
           loop.net_loop().post([&loop, groups, part = &(*parts)[i], all] {
             look_at(loop, *part, all);
-            look_at_groups(loop, *groups, *part, all);
+            find_owed_offsets(loop, *groups,
+                              std::make_shared<OnLastRelease>(loop, [&loop, groups, part, all] {
+                                look_at_groups(loop, *groups, *part, all);
+                              }));
           });
         }
       });
 }
 
+std::optional<std::uint64_t> configured_lag_ms(const Image& image, const Topic& topic) {
+  const auto found = find_setting_value(image, LevelPath::of(topic.name), kToleratedLagKey);
+  if (!found) return std::nullopt;
+  return number_of(found->value);
+}
+
 std::uint64_t tolerated_lag_ms(const Image& image, const Topic& topic) {
-  constexpr std::string_view kToleratedLagKey = "tolerated-lag-ms";
-  if (const auto found = find_setting_value(image, LevelPath::of(topic.name), kToleratedLagKey))
-    return number_of(found->value);
+  if (const auto configured = configured_lag_ms(image, topic)) return *configured;
   const auto keys = setting_keys();
   return number_of(std::ranges::find(keys, kToleratedLagKey, &SettingKey::key)->default_value);
 }

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,7 +46,9 @@ struct LaggingQuery {
 
 inline constexpr std::size_t kMostLagging = 500;  // that a node tells
 
-// Returns the setting tolerated-lag-ms that applies to the topic.
+// Returns the setting tolerated-lag-ms of the topic or of a scope above it, if there is one.
+std::optional<std::uint64_t> configured_lag_ms(const Image& image, const Topic& topic);
+// Returns that, or else the default.
 std::uint64_t tolerated_lag_ms(const Image& image, const Topic& topic);
 
 // Returns a problem of the subscription, whose summary ends with `state`.

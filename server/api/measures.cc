@@ -147,7 +147,12 @@ class Look {
     for (std::size_t i = 0; i < all.size(); ++i) {
       const GroupLag lag = group_lag(partition, *monitored[i]);
       if (lag.messages == 0) continue;
-      all[i]->lacks_consumer |= blocked_reason(lag.blocked).code == "no_consumer";
+      const GroupOnTopic& group = *monitored[i];
+      if (blocked_reason(lag.blocked).code == "no_consumer")
+        all[i]->lacks_consumer |=
+            !group.assigns_itself || has_stopped_committing(group, UINT64_MAX);
+      else
+        all[i]->is_blocked |= !blocked_reason(lag.blocked).healthy;
       Readers& readers = at[lag.next];
       if (readers.empty()) offsets.push_back(lag.next);
       readers.push_back(all[i]);
@@ -187,7 +192,9 @@ class Look {
     to.waiting_redelivery += stats.waiting_redelivery;
     to.delayed += stats.delayed;
     if (stats.lag == 0) return;
-    to.lacks_consumer |= blocked_reason(subscription.blocked()).code == "no_consumer";
+    const BlockedReason reason = blocked_reason(subscription.blocked());
+    to.lacks_consumer |= reason.code == "no_consumer";
+    to.is_blocked |= reason.code == "rate_reduced" || (!reason.healthy && stats.in_flight == 0);
     if (!subscription_reads_.take()) {
       to.has_bytes = to.has_age = false;
       return;
@@ -221,6 +228,7 @@ void join(SubscriptionMeasures& sum, SubscriptionMeasures&& one) {
   sum.has_bytes = sum.has_bytes && one.has_bytes;
   sum.has_age = sum.has_age && one.has_age;
   sum.lacks_consumer = sum.lacks_consumer || one.lacks_consumer;
+  sum.is_blocked = sum.is_blocked || one.is_blocked;
 }
 
 void join(TopicMeasures& to, TopicMeasures&& from) {
@@ -245,23 +253,24 @@ void join(TopicMeasures& to, TopicMeasures&& from) {
   for (auto& [name, one] : from.groups) join(to.groups[name], std::move(one));
 }
 
-// The mute of a code covers only the subscriptions that are in its state.
+// A mute covers a subscription only while it is in the state of that problem, so that the mute of a
+// missing consumer does not hide a slow one.
 bool is_lag_muted(const Image& image, const TopicMeasures& topic, const SubscriptionMeasures& one) {
   const TimeUs now_us = net::wall_time_us();
   const auto is_muted = [&](std::string_view problem) {
     return find_mute(image, problem).until_us > now_us;
   };
-  const auto record = topic.topic->subscriptions.find(std::string_view(one.name));
-  std::string_view code =
-      one.lacks_consumer ? problems::kNoConsumer.code : problems::kFallingBehind.code;
-  if (record && record->delivery.paused_until_us > now_us)
-    code = problems::kSubscriptionBlocked.code;
   const LaggingSubscription subject{.topic = topic.topic, .name = one.name, .blocked = {}};
-  const std::array kinds{&problems::kNoConsumer, &problems::kFallingBehind,
-                         &problems::kSubscriptionBlocked, &problems::kConsumerStalled};
-  return is_muted(code) || std::ranges::any_of(kinds, [&](const ProblemKind* kind) {
-           return is_muted(lag_problem(*kind, subject, {}).id());
-         });
+  const auto is_id_muted = [&](const ProblemKind& kind) {
+    return is_muted(lag_problem(kind, subject, {}).id());
+  };
+  const auto record = topic.topic->subscriptions.find(std::string_view(one.name));
+  const ProblemKind* kind =
+      one.is_blocked ? &problems::kSubscriptionBlocked : &problems::kFallingBehind;
+  if (one.lacks_consumer) kind = &problems::kNoConsumer;
+  if (record && record->delivery.paused_until_us > now_us) kind = &problems::kSubscriptionBlocked;
+  return is_muted(kind->code) || is_id_muted(*kind) ||
+         (kind == &problems::kFallingBehind && is_id_muted(problems::kConsumerStalled));
 }
 
 void mark_tolerated_lags(const Image& image, TopicMeasures& topic) {

@@ -31,6 +31,7 @@ struct SubscriptionMeasures {
   std::uint64_t in_flight = 0, waiting_redelivery = 0, delayed = 0;
   bool has_bytes = true, has_age = true;  // false if a partition was not examined
   bool lacks_consumer = false;            // on a partition with lag
+  bool is_blocked = false;                // the same
   bool is_lag_tolerated = false;          // by the topic's setting or by a mute
 };
 

@@ -28,7 +28,7 @@ std::string shown_member_name(GroupType type, const GroupMemberView& member) {
 }
 
 std::size_t indexed_bytes(const GroupOnTopic& group) {
-  return 320 + 2 * group.name.size() + 28 * group.offsets.size() + 200 * group.members.size();
+  return 352 + 2 * group.name.size() + 28 * group.offsets.size() + 200 * group.members.size();
 }
 
 std::string_view group_name_of(const GroupsByTopic::Group& group) { return group->name; }
@@ -37,20 +37,14 @@ std::tuple<bool, TimeUs, std::string_view> rank_of_group(const GroupOnTopic& gro
   return {group.members.empty(), -group.committed_us, group.name};
 }
 
-// `earlier` is in the order of topic ids.
-TimeUs first_commit_us(const CommittedOffset& committed,
-                       std::span<const GroupsByTopic::Group> earlier) {
-  const auto part = std::ranges::lower_bound(earlier, committed.of.topic, {}, &GroupOnTopic::topic);
-  if (part == earlier.end() || (*part)->topic != committed.of.topic) return committed.committed_us;
-  const auto index = (*part)->index_of(committed.of.partition);
-  return index && std::cmp_equal((*part)->offsets[*index], committed.offset)
-             ? (*part)->advanced_us[*index]
-             : committed.committed_us;
+TimeUs first_commit_us(const CommittedOffset& committed) {
+  if (committed.repeated_since_s == 0) return committed.committed_us;
+  return std::min(committed.committed_us, TimeUs{committed.repeated_since_s} * 1'000'000);
 }
 
 // Some clients commit only the partitions that have advanced.
 void share_commit_times(GroupOnTopic& group) {
-  for (const GroupOnTopic::Member& member : group.members) {
+  for (GroupOnTopic::Member& member : group.members) {
     std::vector<std::size_t> indexes;
     TimeUs latest_us = 0;
     for (const std::uint32_t partition : member.partitions) {
@@ -60,6 +54,7 @@ void share_commit_times(GroupOnTopic& group) {
       latest_us = std::max(latest_us, group.consumer_committed_us[*index]);
     }
     for (const std::size_t index : indexes) group.consumer_committed_us[index] = latest_us;
+    member.committed_us = latest_us;
   }
 }
 
@@ -72,8 +67,7 @@ std::string missing_groups_note(CoordinatorSet missing) {
       missing.count(), missing.size());
 }
 
-std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const GroupView& group,
-                                                 std::span<const GroupsByTopic::Group> earlier) {
+std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const GroupView& group) {
   std::map<TopicId, GroupOnTopic> found;
   for (const CommittedOffset& committed : group.offsets) {
     GroupOnTopic& on_topic = found[committed.of.topic];
@@ -81,7 +75,7 @@ std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const Group
     if (committed.offset < 0) continue;
     on_topic.partitions.push_back(committed.of.partition);
     on_topic.offsets.push_back(static_cast<Offset>(committed.offset));
-    on_topic.advanced_us.push_back(first_commit_us(committed, earlier));
+    on_topic.advanced_us.push_back(first_commit_us(committed));
     on_topic.consumer_committed_us.push_back(committed.committed_us);
   }
   for (const GroupMemberView& member : group.members) {
@@ -96,6 +90,11 @@ std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const Group
            {assigned.partitions.begin(), assigned.partitions.end()}});
     }
   }
+  for (const FirstAssignment& first : group.first_assignments) {
+    // A consumer that keeps restarting is not always a member.
+    if (group.restarted_us != 0 || found.contains(first.topic))
+      found[first.topic].first_assignment = first;
+  }
   std::vector<GroupsByTopic::Group> parts;
   for (auto& [id, on_topic] : found) {
     const auto topic = image.find_topic(id);
@@ -103,6 +102,7 @@ std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const Group
     const GroupKey& key = group.key;
     share_commit_times(on_topic);
     on_topic.topic = id;
+    on_topic.restarted_us = group.restarted_us;
     on_topic.is_foreign = key.name_space != component_of(topic->name);
     on_topic.is_share = group.type == GroupType::kShare;
     on_topic.assigns_itself = group.protocol_type.empty();
@@ -175,10 +175,8 @@ void GroupIndex::apply(const Image& image, std::uint32_t partition, const GroupP
     for (const auto& [key, parts] : std::exchange(known, {})) remove(parts);
   }
   for (const GroupView& view : page.groups) {
-    std::vector<Group> earlier;
-    if (const auto before = known.extract(view.key)) earlier = std::move(before.mapped());
-    remove(earlier);
-    std::vector<Group> parts = split_by_topic(image, view, earlier);
+    if (const auto before = known.extract(view.key)) remove(before.mapped());
+    std::vector<Group> parts = split_by_topic(image, view);
     for (const Group& part : parts) {
       changes_[part->topic].added.push_back(part);
       bytes_ += indexed_bytes(*part);

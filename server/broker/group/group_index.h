@@ -28,6 +28,7 @@ struct GroupOnTopic {
   struct Member {
     std::string name, address;
     std::vector<std::uint32_t> partitions;
+    TimeUs committed_us = 0;  // of its latest commit on this topic
   };
 
   std::string name;  // as it is shown among the topic's subscriptions, such as kafka:billing
@@ -38,10 +39,12 @@ struct GroupOnTopic {
   bool assigns_itself = false;  // it only stores offsets, so its consumers are never members
   std::vector<std::uint32_t> partitions{};  // that have an offset, in ascending order
   std::vector<Offset> offsets{};
-  std::vector<TimeUs> advanced_us{};  // of the earliest known commit of each of these offsets
+  std::vector<TimeUs> advanced_us{};  // of the first commit of each of these offsets
   // The latest commit of each of these partitions, or of another one of the same member.
   std::vector<TimeUs> consumer_committed_us{};
   std::vector<Member> members{};
+  FirstAssignment first_assignment{};  // it has no partitions if the group may never commit
+  TimeUs restarted_us = 0;             // see GroupView
 
   // Returns the position in `partitions`, and in the lists that correspond to it.
   std::optional<std::size_t> index_of(std::uint32_t partition) const;
@@ -97,9 +100,7 @@ class GroupsByTopic {
 };
 
 // Returns the parts of a group, one for each topic on which it has offsets or assignments.
-// `earlier` is the previous result for this group, if there is one.
-std::vector<GroupsByTopic::Group> split_by_topic(
-    const Image& image, const GroupView& group, std::span<const GroupsByTopic::Group> earlier = {});
+std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const GroupView& group);
 // Returns the namespace and the id of a consumer group.
 GroupKey key_of_group(const GroupOnTopic& group, const Topic& topic);
 

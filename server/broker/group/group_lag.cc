@@ -7,6 +7,7 @@
 #include "server/broker/group/group_positions.h"
 #include "server/broker/log/partition_log.h"
 #include "server/broker/log/visible_lag.h"
+#include "server/broker/source/log_source.h"
 
 namespace andyx::server {
 namespace {
@@ -14,6 +15,9 @@ namespace {
 constexpr std::size_t kAgeSearchBytes = 65'536;
 constexpr int kMaxFurtherAgeReads = 3;
 constexpr std::size_t kMaxAppendTimes = 65'536;
+constexpr long kMaxOwedSearches = 256;
+// A consumer that starts at the end of the log needs a moment to find it.
+constexpr TimeUs kConsumerStartUs = 3'000'000;
 constexpr std::string_view kGroupLacksConsumer = "no consumer is attached";
 
 AppendTimes::key_type append_time_key(const PartitionLog& partition, Offset offset) {
@@ -56,7 +60,52 @@ void read_age(PartitionLog& partition, Offset offset, Offset next, int reads_lef
                           std::move(report));
 }
 
+const GroupOnTopic::Member* member_with(const GroupOnTopic& group, std::uint32_t partition) {
+  const auto found = std::ranges::find_if(group.members, [partition](const auto& one) {
+    return std::ranges::find(one.partitions, partition) != one.partitions.end();
+  });
+  return found == group.members.end() ? nullptr : &*found;
+}
+
+bool keeps_restarting(const GroupOnTopic& group) {
+  return group.restarted_us != 0 && net::wall_time_us() - group.restarted_us < kShortConsumerLifeUs;
+}
+
+// Returns the first offset that was or will be appended at `time_us` or later, if it is known. The
+// time must have passed, so that the result is final.
+std::optional<Offset> first_offset_from(PartitionLog& partition, TimeUs time_us,
+                                        const std::shared_ptr<void>& keep) {
+  LoopLogs& logs = partition.loop_logs();
+  const OwedOffsets::key_type key{partition.id(), partition.core().epoch(), time_us};
+  if (const auto known = logs.owed_offsets.find(key); known != logs.owed_offsets.end())
+    return known->second;
+  if (!partition.serving()) return std::nullopt;
+  const auto remember = [&logs, key](Offset found) {
+    if (logs.owed_offsets.size() >= kMaxAppendTimes) logs.owed_offsets.clear();
+    return logs.owed_offsets.emplace(key, found).first->second;
+  };
+  const Offset end = partition.core().end_offset();
+  if (partition.core().start_offset() >= end) return remember(end);
+  if (logs.owed_searches.use_count() > kMaxOwedSearches) return std::nullopt;
+  partition.location().query<Offset>(
+      false, [time_us](const LogSource& log) { return log.find_time(time_us); },
+      [remember, keep, search = logs.owed_searches](const Result<Offset>& found) {
+        if (found) remember(*found);
+      });
+  return std::nullopt;
+}
+
 }  // namespace
+
+std::optional<Offset> first_owed_offset(PartitionLog& partition, const GroupOnTopic& group,
+                                        const std::shared_ptr<void>& keep) {
+  if (const auto committed = group.offset_of(partition.index())) return committed;
+  const TimeUs owed_us = group.first_assignment.since_us + kConsumerStartUs;
+  if (partition.index() >= group.first_assignment.partitions || net::wall_time_us() <= owed_us ||
+      (group.restarted_us != 0 && !keeps_restarting(group)))
+    return std::nullopt;
+  return first_offset_from(partition, owed_us, keep);
+}
 
 std::optional<Offset> group_position(PartitionLog& partition, const GroupOnTopic& group) {
   const PartitionCore& log = partition.core();
@@ -70,10 +119,11 @@ GroupLag group_lag(PartitionLog& partition, const GroupOnTopic& group) {
   const Offset start = partition.core().start_offset();
   const Offset end = std::max(start, partition.core().committed_offset());
   const auto position = group_position(partition, group);
-  const Offset next = std::min(position.value_or(end), end);
-  const bool assigned = std::ranges::any_of(group.members, [&](const GroupOnTopic::Member& one) {
-    return std::ranges::find(one.partitions, partition.index()) != one.partitions.end();
-  });
+  Offset next = position ? *position : first_owed_offset(partition, group).value_or(end);
+  // The message at which such a consumer fails can be older than its group.
+  if (keeps_restarting(group)) next = start;
+  next = std::clamp(next, start, end);
+  const bool assigned = member_with(group, partition.index()) != nullptr;
   std::string_view state = next == end ? "nothing to deliver" : "";
   // The transaction may be the reason why the group has had nothing to commit.
   if (!position && is_held_by_transaction(partition)) state = kWaitsForTransaction;
@@ -96,16 +146,23 @@ bool is_group_held_up(PartitionLog& partition, const GroupOnTopic& group, GroupL
   return !group_state(partition, lag, messages).empty();
 }
 
+bool has_stopped_committing(const GroupOnTopic& group, std::uint64_t lag_ms) {
+  return std::min(age_ms_of(group.committed_us), lag_ms) > kLongCommitIntervalMs;
+}
+
 std::uint64_t group_stall_ms(const GroupOnTopic& group, std::uint32_t partition,
                              std::uint64_t age_ms) {
-  const auto index = group.index_of(partition);
-  if (!index) return 0;
-  const TimeUs stored_us = net::wall_time_us() - static_cast<TimeUs>(age_ms * 1'000);
+  TimeUs since_us = net::wall_time_us() - static_cast<TimeUs>(age_ms * 1'000);
   // The consumers of a group can commit at different times.
-  const TimeUs passed_us = std::max(group.consumer_committed_us[*index],
-                                    group.committed_us - (TimeUs{kLongCommitIntervalMs} * 1'000));
-  const TimeUs stall_us = passed_us - std::max(stored_us, group.advanced_us[*index]);
-  return static_cast<std::uint64_t>(std::max<TimeUs>(stall_us, 0)) / 1'000;
+  TimeUs passed_us = group.committed_us - (TimeUs{kLongCommitIntervalMs} * 1'000);
+  if (const auto index = group.index_of(partition)) {
+    since_us = std::max(since_us, group.advanced_us[*index]);
+    passed_us = std::max(passed_us, group.consumer_committed_us[*index]);
+  } else {
+    const GroupOnTopic::Member* const member = member_with(group, partition);
+    passed_us = std::max({passed_us, group.restarted_us, member ? member->committed_us : 0});
+  }
+  return static_cast<std::uint64_t>(std::max<TimeUs>(passed_us - since_us, 0)) / 1'000;
 }
 
 bool is_age_known(PartitionLog& partition, Offset offset) {

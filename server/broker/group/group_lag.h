@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -20,8 +21,14 @@ struct GroupOnTopic;
 // log.
 std::optional<Offset> group_position(PartitionLog& partition, const GroupOnTopic& group);
 
+// Returns the first offset that the group has yet to commit, which can be outside the log. Without
+// a commit, it is that of the first message after the partition was assigned. It returns nothing if
+// no message is owed to the group, or while it searches for that one. The search holds `keep`.
+std::optional<Offset> first_owed_offset(PartitionLog& partition, const GroupOnTopic& group,
+                                        const std::shared_ptr<void>& keep = {});
+
 struct GroupLag {
-  Offset next = 0;  // the end of the log if the group has not committed an offset here
+  Offset next = 0;  // the end of the log if nothing is owed to the group
   std::uint64_t messages = 0;
   std::string_view blocked;  // a text of protocol/base/blocked_reason.h
 };
@@ -37,8 +44,12 @@ bool is_group_held_up(PartitionLog& partition, const GroupOnTopic& group, GroupL
 // Some sinks commit only every few minutes.
 inline constexpr std::uint64_t kLongCommitIntervalMs = 900'000;
 
-// Returns for how long the partition's consumer has kept committing while it left the oldest
-// message, which is `age_ms` old, where it was. The time between commits does not count.
+// Returns whether the group has not committed for longer than any healthy one, since the oldest
+// message of its lag arrived.
+bool has_stopped_committing(const GroupOnTopic& group, std::uint64_t lag_ms);
+
+// Returns for how long the partition's consumer has kept committing or restarting while it left the
+// oldest message, which is `age_ms` old, where it was. The time between commits does not count.
 std::uint64_t group_stall_ms(const GroupOnTopic& group, std::uint32_t partition,
                              std::uint64_t age_ms);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/broker/group/group_lag.h"
 #include "server/broker/group/group_positions.h"
 #include "server/broker/log/partition_log.h"
 
@@ -13,7 +14,7 @@ namespace andyx::server {
 std::uint64_t expired_for_group(PartitionLog& partition, const GroupOnTopic& group) {
   const Offset start = partition.core().start_offset();
   const std::uint64_t missing = partition.reader().skipped().others_in(
-      group.offset_of(partition.index()).value_or(start), start);
+      first_owed_offset(partition, group).value_or(start), start);
   const auto& counts = partition.loop().topic_counters().of(partition.topic_id()).expired_by_group;
   std::uint64_t counted = 0;
   if (const auto found = counts.find(group.name);
@@ -54,14 +55,14 @@ void GroupLosses::count(const Deletion& deletion, const GroupsByTopic& groups) {
     for (const auto& group : monitored) counts.insert(all.extract(group->name));
   }
   for (const auto& group : monitored) {
-    const Offset next = group->offset_of(partition_.index()).value_or(deletion.to);
+    const Offset next = first_owed_offset(partition_, *group).value_or(deletion.to);
     // Most consumers commit the offset of the marker that follows their last message.
     if (next + (deletion.has_markers ? 1 : 0) >= deletion.to) continue;
     const std::uint64_t lost =
         partition_.reader().skipped().others_in(std::max(next, deletion.from), deletion.to);
     if (lost == 0) continue;
     counts[group->name][partition_.index()] += lost;
-    report_(lost);
+    report_(lost, group->name);
   }
 }
 

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "protocol/base/ids.h"
@@ -28,7 +29,7 @@ class GroupLosses {
     bool has_markers = false;
   };
 
-  using Report = std::function<void(std::uint64_t messages)>;
+  using Report = std::function<void(std::uint64_t messages, const std::string& group)>;
 
   GroupLosses(PartitionLog& partition, Report report)
       : partition_(partition), report_(std::move(report)) {}

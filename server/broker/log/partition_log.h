@@ -29,6 +29,8 @@ class MisplacedKeys;
 // The append times at which groups stand, so that a group that does not move causes no reads. Each
 // loop has one, which is cleared when it is full.
 using AppendTimes = std::map<std::tuple<PartitionId, MainEpoch, Offset>, TimeUs>;
+// The first offsets from the times at which groups were assigned a partition, with the same bound.
+using OwedOffsets = std::map<std::tuple<PartitionId, MainEpoch, TimeUs>, Offset>;
 
 // What the logs of one loop share.
 struct LoopLogs {
@@ -38,6 +40,9 @@ struct LoopLogs {
   std::vector<PartitionId> watched{};        // see PartitionLog::watch()
   int hidden_scans = 0;                      // reads in progress for visible_lag.h
   AppendTimes append_times{};
+  OwedOffsets owed_offsets{};
+  // Each search for one of them holds a copy, so that their number can be limited.
+  std::shared_ptr<void> owed_searches = std::make_shared<char>();
   std::map<TopicId, std::weak_ptr<MisplacedKeys>> misplaced_keys{};  // of the indexed topics
 };
 

@@ -93,8 +93,8 @@ Retention::Retention(CoreLoop& loop, Partition& partition, Offset end)
     : loop_(loop),
       partition_(partition),
       core_(end),
-      group_losses_(partition, [&partition](std::uint64_t messages) {
-        partition.cursor_log().add_retention_loss(messages);
+      group_losses_(partition, [&partition](std::uint64_t messages, const std::string& group) {
+        partition.cursor_log().add_retention_loss(messages, group);
       }) {}
 
 void Retention::every_second(TimeUs now_us, std::size_t& reads_left) {

@@ -336,10 +336,10 @@ void CursorLog::set_expired_dead_letters(ExpiredDeadLetters total) {
   schedule();
 }
 
-void CursorLog::add_retention_loss(std::uint64_t messages) {
+void CursorLog::add_retention_loss(std::uint64_t messages, std::string_view reader) {
   if (is_retention_loss_accepted(loop_.image(), partition_.topic(), retention_loss_))
     retention_loss_ = {};
-  retention_loss_.add(messages, net::wall_time_us());
+  retention_loss_.add(messages, reader, net::wall_time_us());
   loop_.node().expired.set(partition_.topic_id(), partition_.index(), retention_loss_);
   if (closed_ || !partition_.serving()) return;
   record_due_ = true;

@@ -97,7 +97,8 @@ class CursorLog final : private ReplicatedLog::Owner {
   ExpiredDeadLetters expired_dead_letters() const { return expired_dead_letters_; }
   void set_expired_dead_letters(ExpiredDeadLetters total);
   // Raises the problem retention_loss. While that lasts, every record carries the loss too.
-  void add_retention_loss(std::uint64_t messages);
+  void add_retention_loss(std::uint64_t messages, std::string_view reader = {});
+  const RetentionLoss& retention_loss() const { return retention_loss_; }
   // Makes the partition's current start offset durable on the in-sync set. Every later record
   // carries it too, and a main applies it before it serves, so deleted messages cannot reappear.
   void record_log_start(Confirmed confirmed);

@@ -248,7 +248,7 @@ void DeadLetters::finished(const std::shared_ptr<Round>& round) {
 
 // The subscription does not count these as expired, because they were already part of a round.
 void DeadLetters::report_expired(std::uint64_t messages) const {
-  partition_.cursor_log().add_retention_loss(messages);
+  partition_.cursor_log().add_retention_loss(messages, name_);
   log::warn(
       "retention or a purge deleted messages that were waiting for the dead-letter topic",
       {{"partition", partition_.describe()}, {"subscription", name_}, {"messages", messages}});

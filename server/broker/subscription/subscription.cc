@@ -451,7 +451,7 @@ void Subscription::report_expired(std::string_view event, std::string_view remed
   const std::uint64_t messages = core_.expired() - expired_reported_;
   expired_reported_ = core_.expired();
   if (messages == 0 || purged_) return;
-  partition_.cursor_log().add_retention_loss(messages);
+  partition_.cursor_log().add_retention_loss(messages, record_->name);
   partition_.loop().topic_counters().of(partition_.topic_id(), record_->id).expired += messages;
   const std::uint64_t now_ms = partition_.loop().net_loop().now_ms();
   if (logged_ms != 0 && now_ms - logged_ms < kSayExpiredEveryMs) return;

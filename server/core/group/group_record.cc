@@ -17,6 +17,8 @@ template <>
 inline constexpr std::size_t table::kFirstOmittable<StoredConsumer> = 0;
 template <>
 inline constexpr std::size_t table::kFirstOmittable<GroupRecord> = 2;
+template <>
+inline constexpr std::size_t table::kFirstOmittable<GroupView> = 10;
 
 namespace {
 
@@ -70,7 +72,8 @@ std::size_t stored_bytes(const GroupSubscription& subscription) {
 }
 
 std::size_t stored_bytes(const GroupChange& change) {
-  std::size_t bytes = 128 + change.key.name_space.size() + change.key.id.size();
+  std::size_t bytes = 128 + change.key.name_space.size() + change.key.id.size() +
+                      48 * change.first_assignments.size();
   for (const CommittedOffset& offset : change.offsets) bytes += stored_bytes(offset);
   for (const StoredGroup& group : change.classic) {
     bytes += 96 + group.protocol_type.size() + group.protocol.size() + group.leader.size();

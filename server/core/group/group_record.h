@@ -127,6 +127,8 @@ struct GroupChange {
   std::vector<StoredModernGroup> modern{};
   OffsetTransaction transaction{};
   TimeUs ended_us = 0;
+  // With the members. If it is empty, the list stays as it is. Versions before 0.7.0 ignore it.
+  std::vector<FirstAssignment> first_assignments{};
 
   bool operator==(const GroupChange&) const = default;
 };

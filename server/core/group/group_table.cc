@@ -7,6 +7,7 @@
 
 #include "protocol/base/injected_fault.h"
 #include "server/core/group/assignors.h"
+#include "server/core/group/consumer_protocol.h"
 
 namespace andyx::server {
 namespace {
@@ -30,6 +31,29 @@ GroupChange members_change(const GroupKey& key, StoredModernGroup members) {
   GroupChange change{.kind = GroupChange::Kind::kModernGroup, .key = key};
   change.modern.push_back(std::move(members));
   return change;
+}
+
+// A subscriber of a modern group is assigned a partition as soon as the assignor has run.
+std::vector<SubscribedTopic> consumed_topics(const ModernGroup& members) {
+  std::vector<SubscribedTopic> topics;
+  for (const auto& [id, entry] : members.subscriptions().entries())
+    topics.insert(topics.end(), entry.topics.begin(), entry.topics.end());
+  return topics;
+}
+
+// The leader may not know all partitions yet, so each topic ends with its last assigned one.
+std::vector<SubscribedTopic> consumed_topics(const GroupKey& key, const ClassicGroup& members,
+                                             const GroupCatalog& catalog) {
+  std::vector<SubscribedTopic> topics;
+  members.for_each_member([&](const StoredMember& member) {
+    for (const AssignedTopic& assigned : assigned_topics(member.assignment)) {
+      const auto topic = catalog.find_topic(topic_path_in(key.name_space, assigned.topic));
+      if (!topic || assigned.partitions.empty()) continue;
+      const auto last = static_cast<std::uint32_t>(std::ranges::max(assigned.partitions));
+      if (last < topic->partitions) topics.push_back({topic->id, last + 1});
+    }
+  });
+  return topics;
 }
 
 // Returns what is wrong with the request, or nothing.
@@ -125,7 +149,7 @@ bool GroupTable::recount(Groups::iterator group) {
   auto& [key, state] = *group;
   const std::size_t stored = group_bytes(key) + state.classic.protocol_type().size() +
                              (state.modern ? kModernGroupBytes : 0) +
-                             state.offsets.committed_bytes();
+                             state.offsets.committed_bytes() + state.history.bytes();
   const std::size_t live = state.classic.bytes() + (state.modern ? state.modern->bytes() : 0) +
                            state.offsets.pending_bytes();
   stored_.change(tenant_in(key.name_space), std::exchange(state.stored_bytes, stored), stored);
@@ -163,11 +187,34 @@ void GroupTable::members_changed(Groups::iterator group, GroupTime now) {
     make_classic(group, std::move(*classic));
     state.classic.restart_timers(now);
   }
-  if (state.modern ? state.modern->has_change() : state.classic.take_changed())
+  if (state.modern ? state.modern->has_change() : state.classic.take_changed()) {
     changed_groups_.insert(group->first);
+    note_assignments(group, now);
+  }
   if (recount(group) || changed_groups_.contains(group->first)) touch(group);
   next_deadline_ms_ = std::min(next_deadline_ms_, state.modern ? state.modern->next_deadline_ms()
                                                                : state.classic.next_deadline_ms());
+}
+
+void GroupTable::note_assignments(Groups::iterator group, GroupTime now) {
+  auto& [key, state] = *group;
+  if (state.type() == GroupType::kConsumer && !state.unused()) {
+    state.history.note_topics(consumed_topics(*state.modern), now.wall_us);
+    if (state.modern->member_count() == 1) {
+      state.modern->for_each_member([&history = state.history, now](const StoredConsumer& only) {
+        history.note_only_member(only.member.member_id, now.wall_us);
+      });
+    }
+  } else if (catalog_ && state.classic.state() == GroupState::kStable &&
+             state.classic.protocol_type() == kConsumerProtocolType) {
+    state.history.note_topics(consumed_topics(key, state.classic, *catalog_), now.wall_us);
+    if (state.classic.member_count() == 1) {
+      state.classic.for_each_member([&history = state.history, now](const StoredMember& only) {
+        history.note_only_member(only.member_id, now.wall_us);
+      });
+    }
+  }
+  if (state.history.has_change()) changed_groups_.insert(key);
 }
 
 void GroupTable::make_classic(Groups::iterator group, StoredGroup classic) {
@@ -192,6 +239,7 @@ void GroupTable::restore(GroupChange change) {
   }
   const auto group = find_or_add(change.key);
   Group& state = group->second;
+  state.history.restore(std::move(change.first_assignments));
   switch (change.kind) {
     case Kind::kOffsetsCommitted:
       for (const CommittedOffset& offset : change.offsets) state.offsets.put(offset);
@@ -231,6 +279,7 @@ std::vector<GroupChange> GroupTable::take_changes() {
     Group& group = groups_.at(key);
     changes.push_back(group.modern ? members_change(key, group.modern->take_change())
                                    : members_change(key, group.classic.stored()));
+    changes.back().first_assignments = group.history.take_change();
   }
   return changes;
 }
@@ -250,6 +299,7 @@ std::vector<GroupChange> GroupTable::snapshot_part(std::optional<GroupKey>& next
     const auto& [key, group] = *at;
     changes.push_back(group.modern ? members_change(key, group.modern->stored())
                                    : members_change(key, group.classic.stored()));
+    changes.back().first_assignments = group.history.first_assignments();
     if (!injected(InjectedFault::kGroupSnapshotLacksOffsets))
       add_offset_changes(changes, {.key = key}, fetch(key, std::nullopt));
     bytes += group.stored_bytes + group.live_bytes;

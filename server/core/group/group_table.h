@@ -22,6 +22,7 @@
 
 #include "server/core/base/future_times.h"
 #include "server/core/base/tenant_ledger.h"
+#include "server/core/group/assignment_history.h"
 #include "server/core/group/classic_group.h"
 #include "server/core/group/group_limits.h"
 #include "server/core/group/group_tombstones.h"
@@ -153,6 +154,7 @@ class GroupTable {
     ClassicGroup classic;                 // empty while the group is a modern one
     std::unique_ptr<ModernGroup> modern;  // null while it is a classic one
     OffsetStore offsets;
+    AssignmentHistory history;
     std::size_t stored_bytes = 0, live_bytes = 0, pending_bytes = 0;  // its parts of the ledgers
     std::uint64_t version = 0;                                        // of its last change
     TimeUs due_us = 0;         // nothing in it expires earlier
@@ -182,6 +184,7 @@ class GroupTable {
   void touch(Groups::iterator group);
   bool has_room_for(const GroupKey& key) const;
   void members_changed(Groups::iterator group, GroupTime now);
+  void note_assignments(Groups::iterator group, GroupTime now);
   void make_classic(Groups::iterator group, StoredGroup classic);
   ClassicGroup::Context context(const GroupKey& key, GroupTime now);
   ModernGroup::Context modern_context(const GroupKey& key, GroupTime now) const;

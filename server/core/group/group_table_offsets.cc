@@ -114,6 +114,7 @@ GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request,
             : offsets.check(offset, producer, {room(), live_.room_with_reserve(tenant)}));
     if (outcome.items.back() != GroupError::kNone) continue;
     offset.committed_us = offsets.next_time_us(offset.of, now.wall_us);
+    offset.repeated_since_s = offsets.repeated_since_s(offset);
     if (is_pending)
       put_pending(group, transaction, offset);
     else
@@ -121,6 +122,9 @@ GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request,
     recount(group);
     accepted.push_back(std::move(offset));
   }
+  // The members may have been assigned their partitions by a coordinator before version 0.7.0.
+  if (!accepted.empty() && group->second.history.first_assignments().empty())
+    note_assignments(group, now);
   if (!accepted.empty()) touch(group);
   if (!existed && accepted.empty()) discard(group);
   add_offset_changes(changes_,
@@ -226,7 +230,10 @@ void GroupTable::remove_offsets(Groups::iterator group, std::vector<CommittedOff
   });
   if (offsets.empty()) return;
   GroupTombstones::Tombstone tombstone{.key = group->first, .partitions = {}};
-  for (const CommittedOffset& offset : offsets) tombstone.partitions.push_back(offset.of);
+  for (const CommittedOffset& offset : offsets) {
+    tombstone.partitions.push_back(offset.of);
+    group->second.history.forget(offset.of.topic);  // or its messages would be owed again
+  }
   tombstones_.add(std::move(tombstone));
 }
 

@@ -140,7 +140,13 @@ GroupView GroupTable::view_of(const Groups::value_type& entry, const GroupQuery&
   MemberViews members(view);
   if (query.members && group.modern) members.add(*group.modern, paths);
   if (query.members && !group.modern) members.add(group.classic);
-  if (query.offsets) view.offsets = show_offsets(group.offsets, query.topic, paths);
+  if (query.offsets) {
+    view.offsets = show_offsets(group.offsets, query.topic, paths);
+    view.restarted_us = group.offsets.empty() ? group.history.restarted_us() : 0;
+    // Any other group may be one that never commits, such as the consumer of a broadcast.
+    if (!group.offsets.empty() || view.restarted_us != 0)
+      view.first_assignments = group.history.first_assignments();
+  }
   if (query.offset_metadata) {
     for (CommittedOffset& offset : view.offsets) {
       offset = group.offsets.find(offset.of).value_or(offset);
@@ -148,7 +154,8 @@ GroupView GroupTable::view_of(const Groups::value_type& entry, const GroupQuery&
     }
   }
   bytes += 128 + key.name_space.size() + key.id.size() + view.protocol_type.size() +
-           view.protocol.size() + members.bytes() + 48 * view.offsets.size();
+           view.protocol.size() + members.bytes() +
+           48 * (view.offsets.size() + view.first_assignments.size());
   return view;
 }
 

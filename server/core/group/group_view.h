@@ -62,9 +62,24 @@ struct CommittedOffset {
   TimeUs committed_us = 0;
   bool is_unstable = false;  // only in the result of a fetch: a transaction may still change it
   std::int64_t retention_ms = 0;  // that the client has requested, if it exceeds the default
+  // If the last commit has repeated the offset, the Unix time at which it was first committed.
+  std::uint32_t repeated_since_s = 0;
 
   bool operator==(const CommittedOffset&) const = default;
 };
+
+// Since when the members of a group have consumed a topic. A rebalance or a restart of the members
+// does not change it, but further partitions do.
+struct FirstAssignment {
+  TopicId topic = 0;
+  std::uint32_t partitions = 0;  // it applies to those below this number
+  TimeUs since_us = 0;
+
+  bool operator==(const FirstAssignment&) const = default;
+};
+
+// A consumer that is replaced within this time has not worked.
+inline constexpr TimeUs kShortConsumerLifeUs = 300'000'000;
 
 // The partitions of one topic that a consumer is assigned.
 struct AssignedTopic {
@@ -96,6 +111,10 @@ struct GroupView {
   // deleted topics.
   std::vector<CommittedOffset> offsets{};
   GroupType type = GroupType::kClassic;
+  // If the query includes the offsets, and the group has any or keeps restarting. By topic id.
+  std::vector<FirstAssignment> first_assignments{};
+  // The latest restart, if the group has no offsets and its consumer keeps restarting; otherwise 0.
+  TimeUs restarted_us = 0;
 
   bool operator==(const GroupView&) const = default;
 };

@@ -1,5 +1,6 @@
 # Kafka's consumer groups: members, offsets, and the log that stores them.
 group_core_sources = files(
+  'assignment_history.cc',
   'assignors.cc',
   'classic_group.cc',
   'consumer_protocol.cc',

@@ -8,7 +8,8 @@
 namespace andyx::server {
 namespace {
 
-constexpr std::size_t kPackedOffsetBytes = 28;  // with the spare capacity of its vector
+constexpr std::size_t kPackedOffsetBytes =
+    28;  // its vector can have a sixth more as spare capacity
 constexpr std::size_t kOffsetTopicBytes = 256;
 
 // The metadata of Kafka Streams varies in length, which must not stop a group at the limit.
@@ -48,6 +49,14 @@ TimeUs OffsetStore::next_time_us(TopicPartition of, TimeUs now_us) const {
   return now_us;
 }
 
+std::uint32_t OffsetStore::repeated_since_s(const CommittedOffset& offset) const {
+  const auto before = find(offset.of);
+  if (!before || before->offset != offset.offset) return 0;
+  if (before->repeated_since_s != 0) return before->repeated_since_s;
+  return static_cast<std::uint32_t>(
+      std::clamp<TimeUs>((before->committed_us / 1'000'000) + 1, 0, UINT32_MAX));
+}
+
 void OffsetStore::set_extras(TopicPartition of, Extras extras) {
   if (const auto before = extras_.extract(of))
     committed_bytes_ -= offset_extra_bytes(before.mapped());
@@ -58,7 +67,8 @@ void OffsetStore::set_extras(TopicPartition of, Extras extras) {
 void OffsetStore::put(const CommittedOffset& offset) {
   set_extras(offset.of, {offset.metadata, offset.retention_ms});
   std::vector<Packed>& offsets = topics_[offset.of.topic];
-  const Packed packed{offset.of.partition, offset.leader_epoch, offset.offset, offset.committed_us};
+  const Packed packed{offset.of.partition, offset.leader_epoch, offset.offset, offset.committed_us,
+                      offset.repeated_since_s};
   const auto at = std::ranges::lower_bound(offsets, packed.partition, {}, &Packed::partition);
   if (at != offsets.end() && at->partition == packed.partition) {
     *at = packed;
@@ -110,6 +120,7 @@ std::optional<CommittedOffset> OffsetStore::find(TopicPartition of) const {
   const auto at = std::ranges::lower_bound(topic->second, of.partition, {}, &Packed::partition);
   if (at == topic->second.end() || at->partition != of.partition) return std::nullopt;
   CommittedOffset found{of, at->offset, at->leader_epoch, {}, at->committed_us};
+  found.repeated_since_s = at->repeated_since_s;
   if (const auto extras = extras_.find(of); extras != extras_.end()) {
     found.metadata = extras->second.metadata;
     found.retention_ms = extras->second.retention_ms;
@@ -122,9 +133,13 @@ std::vector<CommittedOffset> OffsetStore::list(TopicId topic) const {
   const auto found = topics_.find(topic);
   if (found == topics_.end()) return listed;
   listed.reserve(found->second.size());
-  for (const Packed& each : found->second)
-    listed.push_back(
-        {{topic, each.partition}, each.offset, each.leader_epoch, {}, each.committed_us});
+  for (const Packed& each : found->second) {
+    listed.push_back({.of = {topic, each.partition},
+                      .offset = each.offset,
+                      .leader_epoch = each.leader_epoch,
+                      .committed_us = each.committed_us,
+                      .repeated_since_s = each.repeated_since_s});
+  }
   return listed;
 }
 

@@ -26,6 +26,8 @@ class OffsetStore {
   GroupError check(const CommittedOffset& offset, ProducerId producer, Room room) const;
   // Returns the time for a new offset: `now_us`, or more if that is needed to make it the latest.
   TimeUs next_time_us(TopicPartition of, TimeUs now_us) const;
+  // Returns CommittedOffset::repeated_since_s for a new offset.
+  std::uint32_t repeated_since_s(const CommittedOffset& offset) const;
   void put(const CommittedOffset& offset);
   void put_pending(ProducerId producer, const CommittedOffset& offset);
   // Drops the producer's pending offsets. With `commit`, each replaces an older committed offset.
@@ -48,12 +50,15 @@ class OffsetStore {
   std::size_t pending_bytes() const { return pending_bytes_; }
 
  private:
+#pragma pack(push, 4)
   struct Packed {
     std::uint32_t partition = 0;
     std::int32_t leader_epoch = 0;
     std::int64_t offset = 0;
     TimeUs committed_us = 0;
+    std::uint32_t repeated_since_s = 0;
   };
+#pragma pack(pop)
 
   struct Extras {
     std::string metadata;

@@ -206,7 +206,7 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
                                                ExpiredDeadLetters expired,
                                                RecordedLogStart log_start, const MirrorNote& note,
                                                const std::optional<SkippedOffsets>& skipped,
-                                               RetentionLoss loss) {
+                                               const RetentionLoss& loss) {
   std::size_t bytes = kChangeOverheadBytes;
   for (const CursorChange& change : changes) bytes += change_bytes(change);
   flatbuffers::FlatBufferBuilder builder(bytes);
@@ -249,12 +249,13 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
   auto skipped_ranges = skipped ? write_ranges(builder, skipped->below(kNoOffset)) : 0;
   if (skipped && skipped->empty())  // An absent list means that nothing has changed.
     skipped_ranges = builder.CreateVectorOfStructs(std::vector<wire::AnsweredRange>{});
+  const auto readers = loss.readers.empty() ? 0 : builder.CreateVectorOfStrings(loss.readers);
   const wire::DueKey removed(due_removed.at_us, due_removed.offset);
   builder.Finish(wire::CreateCursorRecord(
       builder, kVersion, covered, builder.CreateVector(tables),
       due_removed == DueKey{} ? nullptr : &removed, expired.count, expired.end, log_start.offset,
       log_start.epoch, note.version, note_bytes, log_start.keys_start, skipped_ranges,
-      loss.messages, loss.last_us));
+      loss.messages, loss.last_us, readers));
   return {builder.GetBufferPointer(), builder.GetBufferPointer() + builder.GetSize()};
 }
 
@@ -274,6 +275,9 @@ Result<CursorRecord> decode_cursor_record(ByteSpan bytes) {
                                   record->expired_dead_letters_end()};
   decoded.log_start = {record->log_start_epoch(), record->log_start(), record->keys_start()};
   decoded.retention_loss = {record->retention_loss_us(), record->retention_loss()};
+  if (const auto* readers = record->retention_loss_readers()) {
+    for (const auto* reader : *readers) decoded.retention_loss.readers.push_back(reader->str());
+  }
   decoded.note = {record->note_version(), flatbuffers::GetString(record->note())};
   if (record->skipped_offsets() != nullptr) {
     std::vector<OffsetRange> ranges;

@@ -125,7 +125,7 @@ struct MirrorNote {
 std::vector<std::uint8_t> encode_cursor_record(
     std::span<const CursorChange> changes, DueKey due_removed = {}, Offset covered = 0,
     ExpiredDeadLetters expired = {}, RecordedLogStart log_start = {}, const MirrorNote& note = {},
-    const std::optional<SkippedOffsets>& skipped = {}, RetentionLoss loss = {});
+    const std::optional<SkippedOffsets>& skipped = {}, const RetentionLoss& loss = {});
 std::size_t change_bytes(const CursorChange& change);  // upper bound of its share of a record
 
 struct CursorRecord {

@@ -75,6 +75,33 @@ TEST_CASE("a partition moves only after its owner has reported that it is revoke
   CHECK(group.table.delete_group(group.key) == GroupError::kNotEmpty);
 }
 
+TEST_CASE("a snapshot keeps since when a topic is assigned and an offset has not advanced") {
+  TestModernGroup group;
+  const auto view_of = [](const GroupTable& table) {
+    return table.list({}, {}, [](TopicId) { return std::optional<std::string>("t1"); })
+        .groups.at(0);
+  };
+  const std::vector<FirstAssignment> first{{1, 4, group.now.wall_us}};
+  const std::int32_t epoch = group.send(group.joining("a")).epoch;
+  CHECK(view_of(group.table).first_assignments.empty());  // It may never commit.
+  const TimeUs committed_s = group.now.wall_us / 1'000'000;
+  for (int i = 0; i < 3; ++i) {
+    REQUIRE(group.commit("a", epoch, {.of = {1, 0}, .offset = 7}) == GroupError::kNone);
+    group.now.wall_us += 60'000'000;
+  }
+  group.send(group.joining("b"));
+
+  GroupTable restored({});
+  for (GroupChange& change : group.table.snapshot()) restored.restore(std::move(change));
+  CHECK(view_of(restored).first_assignments == first);
+  CHECK(view_of(restored).offsets.at(0).repeated_since_s == committed_s + 1);
+
+  group.catalog->set(1, 5);
+  group.beat("b");
+  CHECK(view_of(group.table).first_assignments ==
+        std::vector<FirstAssignment>{{1, 5, group.now.wall_us}});
+}
+
 TEST_CASE("the previous epoch is accepted unless the member claims a partition that it gave up") {
   TestModernGroup group;
   const std::int32_t previous = group.send(group.joining("a")).epoch;
