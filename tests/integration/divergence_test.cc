@@ -6,6 +6,7 @@
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/divert_image.h"
+#include "tests/integration/support/listed_problem.h"
 #include "tests/integration/support/node_group.h"
 #include "tests/integration/support/settle.h"
 #include "tests/integration/support/wait_until.h"
@@ -86,6 +87,15 @@ TEST_CASE_FIXTURE(Fixture,
   // It is not healed by a start: what it would heal from is what may be wrong.
   check_note_after_end(odd);
   start_astray(odd);
+
+  CHECK(wait_until([&] { return lists_problem(cli, "metadata_diverged"); }));
+  if (cluster.node(odd).running()) cluster.node(odd).kill_now();
+  const CommandResult rejoined =
+      run_command({.argv = {server_binary(), "metadata", "rejoin", "--data-dir",
+                            cluster.node(odd).data_dir(), "--node-id", std::to_string(odd)}});
+  REQUIRE_MESSAGE(rejoined.exit_code == 0, rejoined.err);
+  cluster.node(odd).start();
+  CHECK(wait_until([&] { return !lists_problem(cli, "metadata_diverged"); }));
 }
 
 }  // namespace

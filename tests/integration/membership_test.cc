@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/listed_problem.h"
 #include "tests/integration/support/node_group.h"
 #include "tests/integration/support/settle.h"
 
@@ -200,6 +201,7 @@ TEST_CASE("a first node that lost its disk and has no join list stops accepting 
   await_logged(site.node(1), "acknowledged 3 messages");
   site.cli().refused(ErrorCode::kWrongCluster, {"produce", "orders"}, "104\n");
   CHECK(site.read() == numbered_lines(101, 103));
+  CHECK(lists_problem(site.cli(), "node_not_ready"));
 
   for (const int id : {2, 3}) site.node(id).process().send_signal(SIGSTOP);
   site.node(1).kill_now();
@@ -210,6 +212,7 @@ TEST_CASE("a first node that lost its disk and has no join list stops accepting 
   site.wipe(1);
   site.start(1);
   site.await_healthy();
+  CHECK_FALSE(lists_problem(site.cli(), "node_not_ready"));
   CHECK(site.read() == numbered_lines(1, 10));
 }
 
@@ -347,6 +350,7 @@ TEST_CASE("a majority moves without the third node, and never mixes with the ori
   moved.start(2);
   moved.node(1).wait_ready();
   moved.produce(11, 20);
+  CHECK(wait_until([&] { return lists_problem(moved.cli(), "node_left_behind"); }));
 
   original.start_all();
   original.produce(101, 110);
@@ -362,6 +366,7 @@ TEST_CASE("a majority moves without the third node, and never mixes with the ori
   moved.start(3);
   moved.await_healthy();
   CHECK(moved.read(3) == numbered_lines(1, 30));
+  CHECK_FALSE(lists_problem(moved.cli(), "node_left_behind"));
 }
 
 TEST_CASE("a directory that is older than the node's last start catches up before it votes") {
