@@ -1,6 +1,7 @@
 #include "server/backup/log_cut.h"
 
 #include <algorithm>
+#include "server/base/expired_messages.h"
 #include "server/broker/replica/partition.h"
 
 namespace andyx::server {
@@ -29,6 +30,11 @@ LogCut record_positions(Partition& partition) {
                    .changes = partition.cursor_log().states(),
                    .expired_dead_letters = partition.cursor_log().expired_dead_letters()};
   if (!partition.reader().skipped().empty()) cut.positions.skipped = partition.reader().skipped();
+  // A topic that is restored under another name would report an accepted loss again.
+  if (const RetentionLoss& loss = partition.cursor_log().retention_loss();
+      loss.is_recent(net::wall_time_us()) &&
+      !is_retention_loss_accepted(partition.loop().image(), topic, loss))
+    cut.positions.retention_loss = loss;
   // The messages of the group topic are positions too.
   if (topic.internal()) record_end(partition, cut);
   return cut;

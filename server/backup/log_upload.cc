@@ -37,9 +37,9 @@ std::vector<std::string> encode_positions(CursorRecord positions) {
       bytes += change_bytes(rest[count]);
       if (count > 0 && bytes > limits::kMiB) break;
     }
-    records.emplace_back(as_text(encode_cursor_record(rest.first(count), positions.due_removed, 0,
-                                                      positions.expired_dead_letters, {},
-                                                      positions.note, positions.skipped)));
+    records.emplace_back(as_text(encode_cursor_record(
+        rest.first(count), positions.due_removed, 0, positions.expired_dead_letters, {},
+        positions.note, positions.skipped, positions.retention_loss)));
     rest = rest.subspan(count);
   }
   return records;

@@ -9,6 +9,7 @@ import pytest
 from confluent_kafka import Producer
 
 from support.aging import DAY_S, HOUR_S, Clock
+from support.backups import Store, back_up, restore
 from support.nodes import ENVIRONMENT, Node
 from support.packages import CLI, SERVER
 from support.problems import PROBLEMS, await_cleared, await_problem, problem_gauge, with_code
@@ -127,6 +128,7 @@ def test_a_loss_through_retention_survives_a_restart_until_it_is_accepted(server
     delete_by_retention(node, "payments")
     loss = await_problem(node, RETENTION_LOSS, topic="andyx://default/default/default/payments")
     assert " 1 unacknowledged" in loss["summary"]
+    assert "ledger" in loss["summary"]
     assert [problem_gauge(node, code) for code in (RETENTION_LOSS, "node_note")] == [1, 1]
     node.stop()
     node.start()
@@ -140,6 +142,21 @@ def test_a_loss_through_retention_survives_a_restart_until_it_is_accepted(server
     await_cleared(node, RETENTION_LOSS)
     delete_by_retention(node, "payments")
     await_problem(node, RETENTION_LOSS, id=loss["id"], summary=loss["summary"])
+
+
+def test_a_loss_through_retention_survives_a_restore(servers: Servers, tmp_path: Path) -> None:
+    store = Store(tmp_path)
+    node = servers.start_node(*store.options)
+    node.create_topic("payments", 1)
+    node.cli("retention", "set", "payments", "--retention", "1s", "--yes")
+    node.cli("subscription", "create", "payments", "ledger")
+    delete_by_retention(node, "payments")
+    loss = await_problem(node, RETENTION_LOSS)
+    back_up(node)
+    restore(node, *store.options, "--take-over")
+    await_problem(node, RETENTION_LOSS, id=loss["id"], summary=loss["summary"])
+    node.cli("problems", "accept", loss["id"])
+    await_cleared(node, RETENTION_LOSS)
 
 
 def test_a_deleted_delayed_message_is_a_loss_without_subscriptions(servers: Servers) -> None:
