@@ -11,6 +11,8 @@ using Duration = BackgroundBudget::Duration;
 constexpr double kCostAtFullLoad = 6;
 constexpr Duration kLoadSample = std::chrono::milliseconds(20);
 constexpr Duration kMinChargedStep = std::chrono::milliseconds(2);
+constexpr std::uint64_t kMinChargedBytes = 128 << 10;
+constexpr double kMinRateAtHalfShare = 120 << 20;
 
 Duration scaled(Duration duration, double factor) {
   return std::chrono::duration_cast<Duration>(duration * factor);
@@ -26,7 +28,13 @@ void BackgroundBudget::count_foreground(Duration waited) {
   if (start < busy_from_) busy_ += std::exchange(busy_from_, start) - start;
 }
 
-Duration BackgroundBudget::charge(Duration worked, double min_share) {
+void BackgroundBudget::count_commit(Duration waited) {
+  count_foreground(waited);
+  const std::scoped_lock lock(mutex_);
+  rate_.count_commit(waited, now());
+}
+
+Duration BackgroundBudget::charge(Duration worked, double min_share, std::uint64_t bytes) {
   const std::scoped_lock lock(mutex_);
   const Duration end = now();
   if (end - sampled_ >= kLoadSample) {
@@ -35,8 +43,12 @@ Duration BackgroundBudget::charge(Duration worked, double min_share) {
   }
   spent_until_ = std::max(spent_until_, end - worked) + scaled(worked, load_ * kCostAtFullLoad);
   spent_until_ = std::min(spent_until_, end + kMaxPause);
-  const Duration longest = scaled(worked, 1 / std::clamp(min_share, kMinShare, 1.0) - 1);
-  const Duration pause = std::clamp(spent_until_ - end, Duration(0), longest);
+  const double pause_per_work = (1 / std::clamp(min_share, kMinShare, 1.0)) - 1;
+  const Duration for_time = std::min(spent_until_ - end, scaled(worked, pause_per_work));
+  const Duration at_min_rate = scaled(
+      std::chrono::seconds(1), pause_per_work * static_cast<double>(bytes) / kMinRateAtHalfShare);
+  const Duration for_bytes = std::min(rate_.charge(bytes, worked, end) - end, at_min_rate - worked);
+  const Duration pause = std::max({Duration(0), for_time, for_bytes});
   worked_us_ += worked.count();
   paused_us_ += pause.count();
   return pause;
@@ -47,11 +59,13 @@ double share_for_age(Duration elapsed, Duration allowed) {
   return std::clamp(elapsed / whole, BackgroundBudget::kMinShare, 1.0);
 }
 
-Duration BackgroundJob::end_step(double min_share) {
+Duration BackgroundJob::end_step(double min_share, std::uint64_t bytes) {
   const Duration end = budget_.now();
   uncharged_ += std::max(end - std::exchange(resumed_, end), Duration(0));
-  if (uncharged_ < kMinChargedStep) return {};
-  const Duration pause = budget_.charge(std::exchange(uncharged_, {}), min_share);
+  uncharged_bytes_ += bytes;
+  if (uncharged_ < kMinChargedStep && uncharged_bytes_ < kMinChargedBytes) return {};
+  const Duration pause =
+      budget_.charge(std::exchange(uncharged_, {}), min_share, std::exchange(uncharged_bytes_, 0));
   resumed_ = end + pause;
   return pause;
 }

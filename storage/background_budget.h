@@ -1,7 +1,8 @@
-// The one budget of a node for work that no client waits for: compaction, scrubbing, erasure, the
-// copying of live batches, moves between disks and backups. While clients keep storage busy all the
-// time, these jobs together work for a sixth of the time. The budget grows as storage becomes idle.
-// Each job also has a minimum share, which it raises with its backlog so that it always ends.
+// The one budget of a node for work that no client waits for: sorting, flushes, compaction,
+// scrubbing, erasure, the copying of live batches, moves between disks and backups. While clients
+// keep storage busy all the time, these jobs together work for a sixth of the time. The budget
+// grows as storage becomes idle. BackgroundRate limits their bytes as well. Each job also has a
+// minimum share, which it raises with its backlog so that it always ends.
 //
 // Any thread. It never waits; each job pauses in its own way, so that it can be canceled.
 #pragma once
@@ -10,6 +11,8 @@
 #include <chrono>
 #include <cstdint>
 #include <mutex>
+
+#include "storage/background_rate.h"
 
 namespace andyx::storage {
 
@@ -27,9 +30,12 @@ class BackgroundBudget {
 
   // Counts a write or read that a client has been waiting for until now. Overlaps count once.
   void count_foreground(Duration waited);
+  // Does the same for a write that has become durable.
+  void count_commit(Duration waited);
   // Charges work that has just ended, and returns how long its job must pause. That never leaves
-  // the job less than `min_share` of the time, so 1 means no pause.
-  Duration charge(Duration worked, double min_share);
+  // the job less than `min_share` of the time, so 1 means no pause. The minimum rate for its reads
+  // and writes rises with that share too, and is 40 MiB per second at a quarter.
+  Duration charge(Duration worked, double min_share, std::uint64_t bytes = 0);
 
   // Totals of charge().
   Duration worked() const { return Duration(worked_us_); }
@@ -44,6 +50,7 @@ class BackgroundBudget {
   Duration busy_from_{}, busy_until_{};  // the latest waits that overlap each other
   double load_ = 0;         // the part of the last sample in which clients were waiting
   Duration spent_until_{};  // the work so far uses the budget up to this time
+  BackgroundRate rate_;
 };
 
 // Returns the minimum share of a job that has used `elapsed` of the time in which it should end.
@@ -57,13 +64,14 @@ class BackgroundJob {
   explicit BackgroundJob(BackgroundBudget& budget) : budget_(budget), resumed_(budget.now()) {}
 
   // Returns the pause that is due after a step. Short steps are charged together.
-  Duration end_step(double min_share);
+  Duration end_step(double min_share, std::uint64_t bytes = 0);
   // Marks the end of any other wait, which is then not charged.
   void resume() { resumed_ = budget_.now(); }
 
  private:
   BackgroundBudget& budget_;
   Duration resumed_, uncharged_{};
+  std::uint64_t uncharged_bytes_ = 0;
 };
 
 }  // namespace andyx::storage

@@ -138,6 +138,8 @@ Result<std::unique_ptr<Database>> Database::open(std::shared_ptr<rocksdb::FileSy
   if (!segments) return std::unexpected(segments.error());
   database->segments_ = std::move(*segments);
   if (options.direct_io) database->segments_->allow_direct_io();
+  database->table_pace_->budget = options.background;
+  if (options.background) database->segments_->pace_tables(database->table_pace_);
   database->env_ = rocksdb::NewCompositeEnv(database->segments_);
   database->format_ = options.format;
   database->uses_all_levels_ = database->has_format(Format::kLogIndex);
@@ -188,6 +190,7 @@ Status Database::close() {
 Result<bool> Database::start_flush_of_all() {
   rocksdb::FlushOptions options;
   options.wait = false;
+  table_pace_->is_urgent = unflushed_memtables() > 0;
   options.allow_write_stall = true;  // bounded by our own back-pressure; without it Flush may block
   const auto status = db_->Flush(options, families_);
   if (status.IsTryAgain()) return false;
@@ -196,6 +199,7 @@ Result<bool> Database::start_flush_of_all() {
 }
 
 Status Database::flush_all() {
+  table_pace_->is_urgent = true;
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;
   const auto status = db_->Flush(options, families_);

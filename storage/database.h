@@ -37,7 +37,8 @@ struct DatabaseOptions {
   bool direct_io = false;
   int format = 0;
   std::size_t cache_bytes = 0;
-  bool compares_all_tables = false;  // with their mirrors, and not only the newest
+  bool compares_all_tables = false;                // with their mirrors, and not only the newest
+  std::shared_ptr<BackgroundBudget> background{};  // null: tables are written at full speed
 };
 
 struct DatabaseEvents {
@@ -185,6 +186,7 @@ class Database {
   std::shared_ptr<rocksdb::Cache> cache_;
   std::shared_ptr<DeadGenerationFilter> filter_;
   std::shared_ptr<Segments> segments_;
+  const std::shared_ptr<TablePace> table_pace_ = std::make_shared<TablePace>();
   mutable IteratorPool iterators_;
   std::unique_ptr<rocksdb::Env> env_;  // outlives db_
   std::unique_ptr<rocksdb::DB> db_;

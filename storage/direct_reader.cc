@@ -22,7 +22,10 @@ DirectReader::~DirectReader() {
 }
 
 bool DirectReader::suits(std::uint64_t position, std::uint64_t file_bytes) const {
-  if (is_worth_caching(file_bytes, read_bytes_, read_us_)) return false;
+  return !is_worth_caching(file_bytes, read_bytes_, read_us_) && is_uncached(position);
+}
+
+bool DirectReader::is_uncached(std::uint64_t position) const {
   const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
   const auto lacks = [page](void* address) {
     unsigned char state = 0;

@@ -20,6 +20,7 @@ class DirectReader {
 
   // Returns false if the page at `position` is cached, or if the cache is the better way.
   bool suits(std::uint64_t position, std::uint64_t file_bytes) const;
+  bool is_uncached(std::uint64_t position) const;  // false if that is unknown
   // Returns nothing if it fails. An ordinary read can then tell why.
   SharedBytes read(std::uint64_t begin, std::size_t size);
 

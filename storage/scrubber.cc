@@ -44,7 +44,7 @@ bool Scrubber::pause_after(std::uint64_t bytes, std::uint64_t bytes_per_second) 
   using std::chrono::milliseconds;
   const double share = share_for_age(std::chrono::microseconds(wall_time_us() - progress_.begun_us),
                                      milliseconds(period_ms_));
-  const auto pause = std::chrono::ceil<milliseconds>(job_.end_step(share));
+  const auto pause = std::chrono::ceil<milliseconds>(job_.end_step(share, bytes));
   return rest(std::max<std::uint64_t>(pause.count(), bytes * 1'000 / bytes_per_second));
 }
 

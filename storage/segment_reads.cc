@@ -81,6 +81,17 @@ void Segments::close_least_used() {
   if (least->second.reader.use_count() == 1) open_.erase(least);
 }
 
+// The caller holds reader(), with which it is closed.
+std::shared_ptr<DirectReader> Segments::direct_reader(FileNumber number) {
+  const std::scoped_lock lock(mutex_);
+  const auto found = open_.find(number);
+  if (found == open_.end()) return nullptr;
+  const File file = files_.at(number);
+  if (!found->second.direct_reader)
+    found->second.direct_reader = std::make_shared<DirectReader>(path_of(number, file), file.bytes);
+  return found->second.direct_reader;
+}
+
 // For one who holds reader(), with which it is closed. Null: the batches are read by that one.
 std::shared_ptr<DirectReader> Segments::direct_reader(std::span<const MergedRead> reads) {
   std::size_t bytes = 0;
@@ -88,16 +99,10 @@ std::shared_ptr<DirectReader> Segments::direct_reader(std::span<const MergedRead
   // Direct reads wait for each other, so many short ones would be slow.
   if (!direct_io_ || bytes / reads.size() < kDirectReadBytes) return nullptr;
   const FileNumber number = reads.front().places.front().file;
-  std::unique_lock lock(mutex_);
-  const auto found = open_.find(number);
-  if (found == open_.end()) return nullptr;
-  const File file = files_.at(number);
-  if (!found->second.direct_reader)
-    found->second.direct_reader = std::make_shared<DirectReader>(path_of(number, file), file.bytes);
-  const auto direct = found->second.direct_reader;
-  lock.unlock();
+  const auto direct = direct_reader(number);
+  if (!direct) return nullptr;
   const MergedRead& middle = reads[reads.size() / 2];
-  return direct->suits(middle.begin + middle.size() / 2, file.bytes) ? direct : nullptr;
+  return direct->suits(middle.begin + middle.size() / 2, file_bytes(number)) ? direct : nullptr;
 }
 
 Result<SharedBytes> Segments::read(const Place& place) {
@@ -157,6 +162,14 @@ bool Segments::head_is_whole(const Place& place) {
 
 void Segments::prefetch_all(FileNumber file) {
   if (const auto found = reader(file)) prefetch_range(**found, 0, file_bytes(file));
+}
+
+bool Segments::prefetch_if_uncached(FileNumber file, std::uint64_t from, std::uint64_t to) {
+  const auto found = reader(file);
+  const auto probe = found && direct_io_ ? direct_reader(file) : nullptr;
+  if (!probe || !probe->is_uncached(from + ((to - from) / 2))) return false;
+  prefetch_range(**found, from, to);
+  return true;
 }
 
 void Segments::forget_cached(FileNumber file) {

@@ -119,7 +119,12 @@ rocksdb::IOStatus Segments::NewWritableFile(const std::string& path,
                                             std::unique_ptr<rocksdb::FSWritableFile>* file,
                                             rocksdb::IODebugContext* debug) {
   const FileNumber number = wal_number(path);
-  if (number == 0) return target()->NewWritableFile(path, options, file, debug);
+  if (number == 0) {
+    auto created = target()->NewWritableFile(path, options, file, debug);
+    if (created.ok() && table_pace_ && path.ends_with(".sst"))
+      *file = std::make_unique<PacedTable>(std::move(*file), table_pace_);
+    return created;
+  }
   auto status = syncer_.wait();
   if (!status.ok()) return status;
   auto direct = direct_io_ ? DirectWriter::open(*target(), path) : nullptr;

@@ -26,6 +26,7 @@
 #include "storage/cache_bypass.h"
 #include "storage/direct_reader.h"
 #include "storage/keys.h"
+#include "storage/paced_table.h"
 #include "storage/read_plan.h"
 #include "storage/wal_syncer.h"
 
@@ -52,6 +53,8 @@ class Segments final : public rocksdb::FileSystemWrapper {
   WalSyncer& syncer() { return syncer_; }  // of that file
   // Large records may go past the page cache (cache_bypass.h). Before RocksDB is opened.
   void allow_direct_io() { direct_io_ = true; }
+  // Tables are written within the budget for background work. Before RocksDB is opened.
+  void pace_tables(std::shared_ptr<const TablePace> pace) { table_pace_ = std::move(pace); }
   // Writer thread: a record with so many batches follows, up to `end`, and is synced at once.
   void begin_record(const Tail& end, std::size_t batches);
   void followed(std::uint64_t bytes);  // see CacheBypass
@@ -70,6 +73,9 @@ class Segments final : public rocksdb::FileSystemWrapper {
   // beside a hole, which that checksum may cover.
   bool head_is_whole(const Place& place);
   void prefetch_all(FileNumber file);
+  // Starts to read a range into the page cache, unless its middle is there. Returns whether it
+  // does.
+  bool prefetch_if_uncached(FileNumber file, std::uint64_t from, std::uint64_t to);
   void forget_cached(FileNumber file);  // the next read comes from the disk
 
   // --- space
@@ -148,6 +154,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus shrink(const std::string& path, std::uint64_t bytes);
   FileNumber wal_number(const std::string& path) const;  // 0: it is none
   Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> reader(FileNumber file);
+  std::shared_ptr<DirectReader> direct_reader(FileNumber number);
   std::shared_ptr<DirectReader> direct_reader(std::span<const MergedRead> reads);
   std::string path_of(FileNumber number, const File& file) const;
 
@@ -157,6 +164,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   std::atomic<FileNumber> open_from_{0};
   WalSyncer syncer_;
   bool direct_io_ = false;
+  std::shared_ptr<const TablePace> table_pace_;
   mutable std::mutex mutex_;
   std::map<FileNumber, File> files_;
   std::uint64_t disk_bytes_ = 0;  // of all of them

@@ -202,7 +202,8 @@ DatabaseOptions ShardCore::database_options() const {
           .format = directory_->format(),
           .cache_bytes = options_.index_cache_bytes,
           // A shard that frees nothing has been opened to be checked.
-          .compares_all_tables = !options_.reclaims_space};
+          .compares_all_tables = !options_.reclaims_space,
+          .background = options_.background};
 }
 
 Status ShardCore::open_rocksdb(std::shared_ptr<rocksdb::FileSystem> fs,

@@ -205,7 +205,7 @@ UploadPace BackupAgent::pace_for(Cut& cut, bool is_urgent) {
                            began + std::chrono::milliseconds(
                                        total / (total > cut.pending_bytes ? max_rate : min_rate));
     const auto pause = node_.pace.background()->charge(
-        duration, now >= latest ? 1 : storage::BackgroundBudget::kMinShare);
+        duration, now >= latest ? 1 : storage::BackgroundBudget::kMinShare, bytes);
     std::unique_lock lock(mutex_);
     if (cancelled_.wait_until(lock, std::clamp<net::Instant>(now + pause, earliest, latest),
                               [&] { return cut.is_cancelled.load(); }))

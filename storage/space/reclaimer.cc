@@ -257,7 +257,9 @@ Status Reclaimer::release_sorted_sources() {
 }
 
 Status Reclaimer::rest(double min_share) {
-  const BackgroundJob::Duration pause = job_.end_step(parts_.health.disk_full() ? 1 : min_share);
+  const std::uint64_t copied = parts_.writer.counters().copied_bytes;
+  const BackgroundJob::Duration pause = job_.end_step(
+      parts_.health.disk_full() ? 1 : min_share, copied - std::exchange(charged_bytes_, copied));
   std::unique_lock lock(mutex_);
   if (wake_.wait_for(lock, std::max<BackgroundJob::Duration>(pause, kRest),
                      [this] { return stopping_; }))

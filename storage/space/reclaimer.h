@@ -67,6 +67,7 @@ class Reclaimer {
   const ShardParts parts_;
   const std::size_t generation_bytes_;
   BackgroundJob job_;
+  std::uint64_t charged_bytes_ = 0;  // of the copies
   // Freeing space and the index must keep up with the producers, so they never wait for the budget.
   const Rest rest_ = [this] { return rest(1); };
   IndexBuilder builder_;

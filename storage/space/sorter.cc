@@ -13,11 +13,13 @@
 #include "storage/space/sorter.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
 #include "protocol/base/try.h"
 #include "storage/space/copier.h"
+#include "storage/space/sort_pace.h"
 #include "storage/steady_time.h"
 
 namespace andyx::storage {
@@ -30,11 +32,7 @@ constexpr std::chrono::milliseconds kSorterPoll{250}, kSorterRetry{2'000};
 constexpr std::uint64_t kIdleBytesPerPoll = 32 << 10;
 constexpr int kMaxSortAttempts = 3;
 
-// Producers wait for each step, so it is only as large as is needed to outpace them.
-constexpr std::uint64_t kMinSortStepBytes = 512 << 10, kMaxSortStepBytes = 4 << 20;
-constexpr std::uint64_t kSortedPerWrittenByte = 8;
-constexpr std::chrono::milliseconds kSlowSortStep{100};  // truncations wait for it too
-constexpr double kMinSortShare = 0.25, kMaxSortShare = 0.8;
+constexpr std::uint64_t kSortPrefetchBytes = 512 << 10;
 // Saved instead of a generation while sorting is off, so that it later starts with new ones.
 constexpr Generation kSortingIsOff = UINT32_MAX;
 constexpr std::size_t kSurveyStepRuns = 1'024;
@@ -176,7 +174,7 @@ Status Sorter::survey(Generation generation) {
   ANDYX_TRY(rows);
   std::vector<Place> sample;
   for (std::size_t surveyed = 0; const RunRow& row : *rows) {
-    if (++surveyed % kSurveyStepRuns == 0) ANDYX_TRY(rest(kMinSortShare));
+    if (++surveyed % kSurveyStepRuns == 0) ANDYX_TRY(rest(SortPace::kMinShare));
     if (parts_.table.expires_soon(row.log, row.run.end)) continue;
     sample.clear();
     std::uint64_t sample_bytes = 0;
@@ -187,7 +185,7 @@ Status Sorter::survey(Generation generation) {
         });
     if (listed) plan_.add(row, sample);
   }
-  return rest(kMinSortShare);
+  return rest(SortPace::kMinShare);
 }
 
 bool Sorter::is_due() {
@@ -201,7 +199,7 @@ bool Sorter::is_due() {
 
 SortStall Sorter::obstacle() const {
   if (parts_.table.index().damaged()) return SortStall::kCorruptIndex;
-  if (!has_room(std::max(plan_.bytes(), kMinSortStepBytes))) return SortStall::kNoRoom;
+  if (!has_room(std::max(plan_.bytes(), SortPace::kMinStepBytes))) return SortStall::kNoRoom;
   const bool awaits_flush = reclaimer_.sorted_sources().waiting().copied_bytes > generation_bytes_;
   return awaits_flush ? SortStall::kBlocked : SortStall::kNone;
 }
@@ -226,34 +224,46 @@ Status Sorter::sort() {
   return finish_plan(true);
 }
 
+// If the page cache has lost a generation, each of its small batches would be a read from the disk.
+Status Sorter::prefetch(std::span<const RunRow> rows) {
+  std::map<Generation, std::uint64_t> planned_bytes;
+  for (const RunRow& row : rows) planned_bytes[row.run.generation] += row.run.bytes;
+  Segments& segments = parts_.database.segments();
+  for (const auto& [generation, bytes] : planned_bytes) {
+    const auto sealed = parts_.table.generation(generation);
+    if (!sealed || sealed->first_file == 0 || 4 * bytes < sealed->bytes) continue;
+    for (FileNumber file = sealed->first_file; file <= sealed->last_file; ++file) {
+      const std::uint64_t end = segments.file_bytes(file);
+      for (std::uint64_t from = 0; from < end; from += kSortPrefetchBytes) {
+        const std::uint64_t to = std::min(from + kSortPrefetchBytes, end);
+        if (segments.prefetch_if_uncached(file, from, to))
+          ANDYX_TRY(rest(SortPace::kMinShare, to - from));
+      }
+    }
+  }
+  return {};
+}
+
 Status Sorter::copy(std::span<const RunRow> rows, std::uint64_t plan_bytes) {
+  ANDYX_TRY(prefetch(rows));
   Copier copier(parts_);
   copier.add(rows);
-  const std::atomic<std::uint64_t>& written = parts_.writer.counters().written_bytes;
-  const std::uint64_t written_at_start = written;
+  const auto now = [this] {
+    return SortPace::Moment{SortPace::Duration(steady_us()),
+                            parts_.writer.counters().written_bytes};
+  };
   const std::uint64_t waiting_bytes =
       (parts_.table.open_generation() - 1 - surveyed_through_) * generation_bytes_;
-  for (std::uint64_t step_bytes = kMinSortStepBytes; !copier.is_done();) {
+  SortPace pace(std::max(plan_bytes, generation_bytes_), waiting_bytes, now());
+  while (!copier.is_done()) {
+    const std::uint64_t step_bytes = pace.start_step(now());
     if (!has_room(step_bytes)) return fail(ErrorCode::kDiskFull, "the disk is too full to sort");
-    const std::uint64_t written_before = written;
-    const Clock::time_point started = Clock::now();
     const auto copied_bytes = copier.copy_step(step_bytes);
     ANDYX_TRY(copied_bytes);
     progressed();
     sorted_bytes_ += *copied_bytes;
     parts_.health.use_room(*copied_bytes);
-    const bool was_slow = Clock::now() - started > kSlowSortStep;
-    // Its share grows as the work for the next plans piles up.
-    const double plans = static_cast<double>(waiting_bytes + written - written_at_start) /
-                         static_cast<double>(std::max(plan_bytes, generation_bytes_));
-    ANDYX_TRY(rest(std::min(kMinSortShare + (plans / 2), kMaxSortShare)));
-    const std::uint64_t written_bytes = written - written_before;
-    // Large steps delay only producers. They may pause only briefly, so the size rises
-    // slowly.
-    step_bytes = std::clamp(
-        written_bytes == 0 ? step_bytes + (step_bytes / 4) : written_bytes * kSortedPerWrittenByte,
-        kMinSortStepBytes,
-        was_slow ? std::max(step_bytes / 2, kMinSortStepBytes) : kMaxSortStepBytes);
+    ANDYX_TRY(rest(pace.min_share(now()), *copied_bytes, pace.end_step(*copied_bytes, now())));
   }
   return {};
 }
@@ -277,8 +287,8 @@ Status Sorter::save(Generation through) {
   });
 }
 
-Status Sorter::rest(double min_share) {
-  const BackgroundJob::Duration pause = job_.end_step(min_share);
+Status Sorter::rest(double min_share, std::uint64_t bytes, BackgroundJob::Duration min_pause) {
+  const BackgroundJob::Duration pause = std::max(job_.end_step(min_share, bytes), min_pause);
   std::unique_lock lock(mutex_);
   progress_.advance(sorter_time_ms() + (pause / std::chrono::milliseconds(1)));
   if (wake_.wait_for(lock, std::max(pause, kMinSorterRest), [this] { return is_stopping_; }))

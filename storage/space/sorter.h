@@ -41,11 +41,12 @@ class Sorter {
   bool is_due();
   SortStall obstacle() const;
   Status sort();
+  Status prefetch(std::span<const RunRow> rows);
   Status copy(std::span<const RunRow> rows, std::uint64_t plan_bytes);
   Status finish_plan(bool has_sorted);
   bool has_room(std::uint64_t bytes) const;
   Status save(Generation through);
-  Status rest(double min_share);
+  Status rest(double min_share, std::uint64_t bytes = 0, BackgroundJob::Duration min_pause = {});
   void obstructed(SortStall obstacle);
   void progressed();
 

@@ -83,7 +83,9 @@ Result<PassOutcome> Cleaner::run_pass(PartitionId partition, PassPlan plan, std:
     control.done_bytes = after.read_bytes;
     const double share =
         kMaxPassShare * storage::share_for_age(budget_.now() - queued_at, kPassPatience);
-    if (const auto pause = job.end_step(share); pause.count() > 0) net::sleep_for(pause);
+    const std::uint64_t written_bytes = after.written_bytes - before.written_bytes;
+    if (const auto pause = job.end_step(share, written_bytes); pause.count() > 0)
+      net::sleep_for(pause);
   }
   return pass.outcome();
 }

@@ -300,7 +300,8 @@ Status DiskMover::switch_disks(const Move& move) {
 Status DiskMover::throttle(const Move& move, std::size_t bytes, bool has_rate) {
   const bool is_urgent = move.is_required || !has_rate;
   const net::Instant resumes =
-      net::steady_now() + job_.end_step(is_urgent ? 1 : storage::BackgroundBudget::kMinShare);
+      net::steady_now() +
+      job_.end_step(is_urgent ? 1 : storage::BackgroundBudget::kMinShare, bytes);
   const net::Instant since = paid_until_;
   const auto is_too_early = [&] {
     const std::uint64_t rate = move_rate(*node_.controller->image());

@@ -18,7 +18,7 @@ class NodePace {
   const std::shared_ptr<storage::BackgroundBudget>& background() const { return background_; }
 
   void wrote(std::uint64_t age_us) {
-    background_->count_foreground(std::chrono::microseconds(age_us));
+    background_->count_commit(std::chrono::microseconds(age_us));
     with([&](CatchUpPace& pace, std::uint64_t now_us) { pace.wrote(age_us, now_us); });
   }
   void waits(std::uint64_t age_us) {
