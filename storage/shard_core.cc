@@ -65,15 +65,15 @@ Status ShardCore::create_parts(const std::shared_ptr<rocksdb::FileSystem>& fs,
   if (!round) return std::unexpected(round.error());
 
   const ShardOptions& set = options_;
-  writer_ =
-      std::make_unique<ShardWriter>(*directory_, *database_, table_, *watermark_, health_,
-                                    WriterOptions{set.generation_bytes, set.queue_bytes, set.fsync,
-                                                  set.busy_poll_us, set.sync_interval_us,
-                                                  [this] {
-                                                    reclaimer_->wake();
-                                                    sorter_->wake();
-                                                  }},
-                                    *round, std::move(recovered_ends_));
+  writer_ = std::make_unique<ShardWriter>(
+      *directory_, *database_, table_, *watermark_, health_,
+      WriterOptions{set.generation_bytes, set.queue_bytes, set.fsync, set.busy_poll_us,
+                    set.sync_interval_us, set.stream_interval_us,
+                    [this] {
+                      reclaimer_->wake();
+                      sorter_->wake();
+                    }},
+      *round, std::move(recovered_ends_));
   table_.create_index(*database_);
   const ShardParts parts{*directory_, *database_, table_, health_, *writer_, reads_};
   reclaimer_ = std::make_unique<Reclaimer>(parts, set);

@@ -72,10 +72,14 @@ Status ShardWriter::submit(QueuedGroup queued) {
     upgrade_format(Format::kKafkaBatches);
   const std::size_t before = std::exchange(queued_bytes_, queued_bytes_ + queued.charged_bytes);
   unanswered_.emplace_back(queued.observer, queued.group.token);
+  const bool is_urgent = !queued.group.is_streamed;
+  urgent_groups_ += is_urgent ? 1 : 0;
   queue_.push_back(std::move(queued));
   const auto reaches = [&](std::size_t bytes) { return before < bytes && queued_bytes_ >= bytes; };
-  const bool wakes = queue_.size() == 1 || reaches(kOverlapBytes) ||
-                     (options_.sync_interval_us != 0 && reaches(kUnpacedRoundBytes));
+  const bool wakes = is_pacing_
+                         ? is_urgent || reaches(kUnpacedRoundBytes)
+                         : queue_.size() == 1 || reaches(kOverlapBytes) ||
+                               (options_.sync_interval_us != 0 && reaches(kUnpacedRoundBytes));
   work_came_ = true;
   lock.unlock();  // else the writer wakes up only to wait for it
   if (wakes) wake_.notify_all();
@@ -190,6 +194,17 @@ void ShardWriter::poll_for_work() {
   while (!work_came_.load(std::memory_order_acquire) && steady_us() < until) sched_yield();
 }
 
+// Streamed groups do not wake the writer meanwhile.
+void ShardWriter::wait_for_streams(std::unique_lock<std::mutex>& lock) {
+  if (std::chrono::steady_clock::now() >= next_streamed_round_) return;
+  is_pacing_ = true;
+  wake_.wait_until(lock, next_streamed_round_, [this] {
+    return stopping_ || urgent_groups_ > 0 || !tasks_.empty() ||
+           queued_bytes_ >= kUnpacedRoundBytes;
+  });
+  is_pacing_ = false;
+}
+
 // False: stop. What is queued is drained first.
 bool ShardWriter::take(std::vector<QueuedGroup>& groups,
                        std::vector<std::shared_ptr<std::function<void()>>>& tasks) {
@@ -200,6 +215,7 @@ bool ShardWriter::take(std::vector<QueuedGroup>& groups,
     const bool enough = syncer_.busy() ? queued_bytes_ >= kOverlapBytes : !queue_.empty();
     return stopping_ || enough || !tasks_.empty();
   };
+  if (is_streamed_round_) wait_for_streams(lock);
   wake_.wait(lock, [&] { return is_awaited() || changes_noted_; });
   // Retention and deletions change thousands of logs in a row, which must not cost a sync each.
   if (!wake_.wait_until(lock, next_changes_, is_awaited))
@@ -208,11 +224,19 @@ bool ShardWriter::take(std::vector<QueuedGroup>& groups,
     wake_.wait_until(lock, std::exchange(next_small_round_, {}),
                      [this] { return stopping_ || queued_bytes_ >= kUnpacedRoundBytes; });
   }
+  if (!queue_.empty()) wait_for_streams(lock);
   if (queue_.empty() && tasks_.empty() && !changes_noted_) return false;
+  const bool paces_streams = options_.fsync && options_.stream_interval_us != 0;
+  is_streamed_round_ = paces_streams && !queue_.empty() && urgent_groups_ == 0;
+  if (paces_streams && !queue_.empty()) {
+    next_streamed_round_ =
+        std::chrono::steady_clock::now() + std::chrono::microseconds(options_.stream_interval_us);
+  }
   changes_noted_ = false;
   std::size_t bytes = 0;
   while (!queue_.empty() && (bytes == 0 || bytes + queue_.front().charged_bytes <= kRoundBytes)) {
     bytes += queue_.front().charged_bytes;
+    urgent_groups_ -= queue_.front().group.is_streamed ? 0 : 1;
     groups.push_back(std::move(queue_.front()));
     queue_.pop_front();
   }
@@ -227,6 +251,8 @@ void ShardWriter::write_round(std::vector<QueuedGroup>& groups) {
   const bool syncs_later = may_sync_later(groups);
   const bool overlaps = syncs_later && charged_bytes >= kOverlapBytes;
   if (!overlaps && !wait_for_sync()) return answer(false, groups);
+  // Zeros would shorten a sync that no caller waits for, and would double its bytes.
+  if (is_streamed_round_) syncer_.skip_zeros();
   table_.skip_dropped(groups);
   batch_.clear();
   const std::uint64_t bytes = put_groups(groups);
@@ -280,6 +306,7 @@ std::uint64_t ShardWriter::put_groups(const std::vector<QueuedGroup>& groups) {
         std::chrono::steady_clock::now() + std::chrono::microseconds(options_.sync_interval_us);
     small_round_ = false;
   }
+  if (is_streamed_round_) small_round_ = false;
   round_.generation_bytes += written;
   round_.total_bytes += written;
   return written;
@@ -454,7 +481,7 @@ void ShardWriter::abandon() {
       results.add(observer, {.token = token, .error = ErrorCode::kStorageFailed});
     }
     queue_.clear();
-    queued_bytes_ = 0;
+    queued_bytes_ = urgent_groups_ = 0;
   }
   results.publish();
 }

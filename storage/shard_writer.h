@@ -35,7 +35,7 @@ struct WriterOptions {
   std::size_t generation_bytes = 0;
   std::size_t queue_bytes = 0;
   bool fsync = true;
-  std::uint32_t busy_poll_us = 0, sync_interval_us = 0;
+  std::uint32_t busy_poll_us = 0, sync_interval_us = 0, stream_interval_us = 0;
   std::function<void()> on_sealed;  // is called on the writer thread after each rollover
 };
 
@@ -100,6 +100,7 @@ class ShardWriter {
   bool take(std::vector<QueuedGroup>& groups,
             std::vector<std::shared_ptr<std::function<void()>>>& tasks);
   void poll_for_work();
+  void wait_for_streams(std::unique_lock<std::mutex>& lock);
   void write_round(std::vector<QueuedGroup>& groups);
   bool may_sync_later(const std::vector<QueuedGroup>& groups) const;
   std::uint64_t put_groups(const std::vector<QueuedGroup>& groups);
@@ -138,6 +139,8 @@ class ShardWriter {
   std::deque<std::pair<WriteObserver*, std::uint64_t>> unanswered_;  // tokens; queued or in flight
   std::vector<std::shared_ptr<std::function<void()>>> tasks_;
   std::size_t queued_bytes_ = 0;
+  std::size_t urgent_groups_ = 0;  // in the queue, that are not streamed
+  bool is_pacing_ = false;         // the writer is in wait_for_streams()
   bool stopping_ = false;
   bool changes_noted_ = false;
   std::uint64_t flushes_ended_ = 0;
@@ -155,6 +158,8 @@ class ShardWriter {
   bool small_round_ = false;                                // the one just written
   std::chrono::steady_clock::time_point next_changes_;      // may be written without anything else
   std::chrono::steady_clock::time_point next_small_round_;  // see ShardOptions::sync_interval_us
+  std::chrono::steady_clock::time_point next_streamed_round_;
+  bool is_streamed_round_ = false;  // the last one that take() has returned
   Round round_;
   RecentEnds ends_;
   std::size_t open_bytes_ = 0;      // of the WAL that the open generation takes

@@ -58,6 +58,7 @@ struct WriteGroup {
   // Small writes that answer consumers or free space: taken while the disk is nearly full, until
   // half of the reserve is gone too. Groups without appends always count as such.
   bool may_use_reserve = false;
+  bool is_streamed = false;  // see ShardOptions::stream_interval_us
 };
 
 struct WriteResult {
@@ -316,6 +317,8 @@ struct ShardOptions {
   std::uint32_t busy_poll_us = 0;
   // After a small group commit of several messages, the next one waits until this much later.
   std::uint32_t sync_interval_us = 0;
+  // A small group commit of only streamed groups starts at least this long after the previous one.
+  std::uint32_t stream_interval_us = 0;
   std::shared_ptr<BackgroundBudget> background{};  // of the node; null: the shard has its own
   // In which all that is stored is read through once, to find damage.
   std::uint64_t scrub_period_ms = 7ull * 24 * 3'600 * 1'000;

@@ -45,6 +45,9 @@ class WalFile final : public rocksdb::FSWritableFileOwnerWrapper {
   rocksdb::IOStatus complete_record();
   rocksdb::IOStatus sync_completed();
 
+  // Writes no further zeros ahead until several more small syncs have followed each other.
+  void skip_zeros() { small_syncs_ = 0; }
+
   // Makes the disk start on everything that is not synced once the file is `end` bytes long.
   void start_writeback_at(std::uint64_t end) { writeback_at_ = end; }
 

@@ -51,6 +51,8 @@ void WalSyncer::sync(Synced synced) {
 
 void WalSyncer::start_writeback_at(std::uint64_t end) { file_->start_writeback_at(end); }
 
+void WalSyncer::skip_zeros() { file_->skip_zeros(); }
+
 rocksdb::IOStatus WalSyncer::sync_on_this_thread() { return file_->Sync({}, nullptr); }
 
 rocksdb::IOStatus WalSyncer::wait() {

@@ -45,6 +45,7 @@ class WalSyncer {
   // soon as the file has reached `end`.
   void start_writeback_at(std::uint64_t end);
   rocksdb::IOStatus sync_on_this_thread();
+  void skip_zeros();  // see WalFile
   // Until it is not busy. The first failure.
   rocksdb::IOStatus wait();
 

@@ -9,6 +9,7 @@
 #include <csignal>
 #include <utility>
 
+#include "protocol/net/deferred_wakes.h"
 #include "protocol/net/system_environment.h"
 #include "protocol/net/uv_owned_handle.h"
 
@@ -124,9 +125,9 @@ bool UvLoop::push(Task task, bool bounded) {
   ++queued_;
   // The loop checks `queued_` after each poll, and again after it has set `may_sleep_`.
   if (mailbox_.size() > 1 || !may_sleep_ || on_loop_thread()) return true;
-  const auto doorbell = doorbell_;
+  auto doorbell = doorbell_;
   lock.unlock();  // else the loop wakes up only to wait for it
-  doorbell->ring();
+  DeferredWakes::ring(std::move(doorbell));
   return true;
 }
 

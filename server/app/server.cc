@@ -34,6 +34,7 @@
 #include "server/broker/schemas/node_schemas.h"
 #include "server/cluster/fallback_metadata_log.h"
 #include "server/core/metadata/metadata_peer.h"
+#include "server/core/partition/send_pattern.h"
 #include "server/kafka/listener/kafka_door.h"
 #include "server/kafka/listener/listeners.h"
 #include "server/native/native_door.h"
@@ -193,6 +194,7 @@ Status Server::open_storage() {
       .min_free_bytes = config.min_free_bytes,
       .busy_poll_us = config.busy_poll_us,
       .sync_interval_us = config.sync_interval_us,
+      .stream_interval_us = config.has_sync_interval ? 0 : SendPattern::kSyncIntervalUs,
       .background = node_.pace.background(),
       .erase_within_ms = config.erase_within_ms,
       .index_cache_bytes = index_cache_bytes(config) / (1 + config.disks.size()),

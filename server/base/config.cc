@@ -165,10 +165,10 @@ std::string as_file(const CLI::App& app, const std::vector<KnownSetting>& known)
     const CLI::Option* option = app.get_option("--" + name);
     const bool given = !option->empty();
     std::string value = given ? option->reduced_results().back() : option->get_default_str();
+    if (kind != SettingKind::kBoolean && !given && value.empty()) continue;
     if (kind == SettingKind::kBoolean) {
       value = (given ? option->as<bool>() : value == "true") ? "true" : "false";
     } else if (kind != SettingKind::kNumber && kind != SettingKind::kQuantity) {
-      if (!given && value.empty()) continue;
       const bool is_url = value.contains("://") || value.starts_with("odbc:");
       if (is_url && mask_secrets(value) != value) {
         file += "# Replace *** with the secret before you use this file.\n";

@@ -88,6 +88,7 @@ struct Config {
   std::uint32_t cores = 0;           // event loops; 0: one for each CPU
   std::uint32_t busy_poll_us = 200;  // of a loop (WriteQueue::busy_poll), of the storage writer
   std::uint32_t sync_interval_us = 0;
+  bool has_sync_interval = false;  // otherwise, only the syncs of streaming producers are paced
   bool sort_batches = true;
   QueueLimits queue_limits{};  // has no flag; the simulator lowers them
   bool dev = false;            // a temporary server for development and tests

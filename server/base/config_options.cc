@@ -201,12 +201,16 @@ void add_node_options(CLI::App& app, Config& config, RawOptions& raw) {
       "within that time. Polling lowers the latency of single messages, and costs CPU time. The "
       "value 0 disables it.",
       &kInMicroseconds);
-  group.number("--sync-interval-us", config.sync_interval_us, 0, 10'000,
-               "Shortest time between two syncs while several small messages share each of them. "
-               "On a fast disk, 1000 can halve the bytes that a steady stream writes, but its "
-               "messages wait longer. No wait follows a sync of only one message. The value 0 "
-               "disables the wait.",
-               &kInMicroseconds);
+  group.number(
+      "--sync-interval-us", config.sync_interval_us, 0, 10'000,
+      "Shortest time between two syncs while several small messages share each of them, "
+      "for all producers. No wait follows a sync of only one message. The value 0 disables "
+      "all waits. If this option is not set, syncs are 3 ms apart, but only while no "
+      "producer waits for its acknowledgement before it sends more.",
+      &kInMicroseconds);
+  app.get_option("--sync-interval-us")->default_str("")->each([&config](const std::string&) {
+    config.has_sync_interval = true;
+  });
   group.number("--history-interval-ms", config.history_interval_ms, 100, 10'000,
                "Time between the samples of the traffic history that the console's charts show. "
                "The history covers 360 intervals. Use the same value on all nodes.",

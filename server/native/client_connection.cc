@@ -5,6 +5,7 @@
 #include <atomic>
 
 #include "frame_generated.h"
+#include "protocol/batch/batch_reader.h"
 #include "protocol/frame/foreign_protocol.h"
 #include "protocol/frame/frame_verify.h"
 #include "server/base/log.h"
@@ -175,7 +176,13 @@ void ClientConnection::handle(const protocol::Frame& root, SharedBytes frame) {
   TopicId topic = 0;
   if (const auto* read = root.body_as_Read()) topic = read->topic_id();
   if (const auto* read = root.body_as_KeyRead()) topic = read->topic_id();
-  Reply reply(door_, session_.id(), root.correlation_id(), {.bytes = charged, .topic = topic});
+  const auto* produce = root.body_as_Produce();
+  if (produce != nullptr) {
+    const auto header = batch::read_header({produce->batch()->data(), produce->batch()->size()});
+    session_.send_pattern().received(header ? header->count : 1, net::monotonic_ns() / 1'000);
+  }
+  Reply reply(door_, session_.id(), root.correlation_id(),
+              {.bytes = charged, .topic = topic, .is_produce = produce != nullptr});
   if (const auto* hello = root.body_as_Hello()) return greet(*this, *hello, std::move(reply));
   handle_request(session_, root, std::move(frame), std::move(reply));
   throttle();
@@ -387,6 +394,7 @@ void ClientConnection::push_pong(std::uint64_t slowed_ms, const std::string& slo
 void ClientConnection::answer(std::optional<frame::OutFrame> frame, const Charge& charge) {
   --requests_in_flight_;
   bytes_in_flight_ -= charge.bytes;
+  if (charge.is_produce) session_.send_pattern().responded(net::monotonic_ns() / 1'000);
   memory_.answered();
   if (closing_) return;
   if (frame) session_.usage().take_answer(charge.topic, frame->size_bytes());

@@ -94,6 +94,11 @@ void handle(Admitted<Action::kProduce> admitted, const protocol::Produce& body, 
                         .batch = batch_of(body, frame),
                         .newest_ack = {body.acked_epoch(), body.acked_end(), body.acked_span()},
                         .conditions = conditions_of(body)};
+  // The requests of the HTTP gateway look like a stream, but a caller waits for each of them.
+  Session& session = admitted.session();
+  request.is_streamed =
+      !request.conditions && !session.speaker().forwarded &&
+      (request.acks == protocol::Acks::none || session.send_pattern().is_streaming());
   frame = {};  // the batch is the only use of its bytes
   append(std::move(admitted), std::move(request),
          [reply = std::move(reply)](const AppendAnswer& given) mutable {

@@ -22,6 +22,7 @@ class PushedFrames;
 struct Charge {
   std::size_t bytes = 0;  // of its in-flight budget
   TopicId topic = 0;      // whose messages are asked for; 0: none
+  bool is_produce = false;
 };
 
 class Reply {

@@ -1,4 +1,5 @@
 #include "server/runtime/write_queue.h"
+#include "protocol/net/deferred_wakes.h"
 
 #include <algorithm>
 #include <cassert>
@@ -41,6 +42,7 @@ void WriteQueue::add(storage::LogAppend append, OnWritten on_written) {
   gathering_.needs_room = true;
   gathering_.callbacks.push_back(std::move(on_written));
   if (gathering_.awaited_since_us == 0) gathering_.awaited_since_us = now_us();
+  gathering_.is_urgent = true;
   arm();
 }
 
@@ -78,8 +80,9 @@ void WriteQueue::gather(std::vector<storage::LogAppend> appends,
     gathering_.group.puts.push_back(std::move(put));
   }
   gathering_.callbacks.push_back(std::move(on_written));
-  if (awaited == Awaited::kYes && gathering_.awaited_since_us == 0)
+  if (awaited != Awaited::kNo && gathering_.awaited_since_us == 0)
     gathering_.awaited_since_us = now_us();
+  if (awaited == Awaited::kYes) gathering_.is_urgent = true;
 }
 
 std::uint64_t WriteQueue::oldest_awaited_us() const {
@@ -113,6 +116,7 @@ void WriteQueue::submit_backlog() {
     if (!under_way_.empty() && bytes_under_way_ + next.bytes > max_bytes_under_way_) return;
     next.group.token = next_token_++;
     next.group.may_use_reserve = may_use_reserve_ || !next.needs_room;
+    next.group.is_streamed = next.awaited_since_us != 0 && !next.is_urgent;
     auto submitted = shard_->submit(std::exchange(next.group, {}), *this);
     if (next.needs_room) disk_full_ = !submitted && submitted.error().code == ErrorCode::kDiskFull;
     if (!submitted) return refuse_waiting(submitted.error().code);
@@ -159,6 +163,7 @@ void WriteQueue::on_written(std::vector<storage::WriteResult> results) {
 }
 
 void WriteQueue::finish(std::vector<storage::WriteResult> results) {
+  const net::DeferredWakes wakes;  // for the responses to producers and to waiting consumers
   const bool may_poll = !has_many_writes(under_way_);
   for (const storage::WriteResult& result : results) {
     assert(!under_way_.empty());
@@ -184,7 +189,7 @@ std::uint32_t WriteQueue::write_poll_us() const {
 }
 
 void WriteQueue::poll_for(const Pending& pending, std::uint32_t us) {
-  if (pending.awaited_since_us == 0 || busy_poll_us_ == 0) return;
+  if (!pending.is_urgent || busy_poll_us_ == 0) return;
   if (bytes_under_way_ + pending.bytes <= kBusyPollBytes) loop_.stay_awake(us);
 }
 

@@ -16,7 +16,8 @@
 namespace andyx::server {
 
 // Whether somebody waits for a write: a client, or a main for a replica that has to hold it.
-enum class Awaited : bool { kNo, kYes };
+// kByStream means a producer that keeps sending meanwhile, so its sync may be paced.
+enum class Awaited : std::uint8_t { kNo, kYes, kByStream };
 
 class WriteQueue final : public storage::WriteObserver {
  public:
@@ -75,6 +76,7 @@ class WriteQueue final : public storage::WriteObserver {
     std::size_t bytes = 0;
     std::uint64_t awaited_since_us = 0;  // the first one that somebody waits for; 0: none
     bool needs_room = false;             // it has an append that may not use the reserve
+    bool is_urgent = false;              // it has a write with Awaited::kYes
   };
 
   void gather(std::vector<storage::LogAppend> appends, std::vector<storage::StatePut> puts,

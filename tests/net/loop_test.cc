@@ -8,6 +8,8 @@
 #include <string>
 #include <thread>
 
+#include "protocol/net/deferred_wakes.h"
+#include "protocol/net/doorbell.h"
 #include "tests/net/net_fixture.h"
 
 namespace andyx::net {
@@ -35,6 +37,25 @@ TEST_CASE("the mailbox loses nothing and keeps the order of each sender") {
   all.take();
   CHECK(out_of_order == 0);
   CHECK(thread.loop().queued() == 0);
+}
+
+TEST_CASE("a deferred wake-up follows when the outermost scope ends") {
+  const auto doorbell = std::make_shared<Doorbell>();
+  const auto has_rung = [&] {
+    eventfd_t rings = 0;
+    return ::eventfd_read(doorbell->fd(), &rings) == 0;
+  };
+  {
+    const DeferredWakes outer;
+    {
+      const DeferredWakes inner;
+      DeferredWakes::ring(doorbell);
+    }
+    CHECK_FALSE(has_rung());
+  }
+  CHECK(has_rung());
+  DeferredWakes::ring(doorbell);
+  CHECK(has_rung());
 }
 
 TEST_CASE("try_post is bounded, post is not, and both work again once the loop has run") {

@@ -140,6 +140,7 @@ core_suites = {
     'core/metadata/acl_test.cc',
     'core/metadata/kafka_metadata_test.cc',
     'metadata/metadata_recovered_test.cc',
+    'core/partition/send_pattern_test.cc',
     'core/partition/traffic_meter_test.cc',
     'core/partition/dedup_memory_test.cc',
   ],

@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 
 from support.nodes import Cluster, Node
+from support.raw import Connection, record_batch
+from support.records import LATEST, PRODUCE_VERSION, list_offset, produce_request
 from support.servers import Servers
 from support.waiting import wait_for
 
@@ -89,6 +91,34 @@ def test_a_sync_interval_limits_the_syncs_of_a_stream(servers: Servers) -> None:
         intervals = (time.monotonic() - began) / 0.01
     # A few other syncs store the producer's state.
     assert 100 <= syncs(node) - before <= intervals + 10
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_the_syncs_of_a_producer_that_does_not_wait_are_paced_on_every_replica(servers: Servers, nodes: int) -> None:
+    if nodes == 1:
+        main = servers.start_node()
+        main.create_topic("t")
+        replicas = [main]
+    else:
+        cluster = servers.start_cluster()
+        cluster.create_topic("t", 1, "--replication-factor", "3")
+        main, replicas = cluster.main_of("t"), list(cluster)
+    with Connection(main.kafka) as connection:
+
+        def stream(messages: int) -> None:
+            end = list_offset(main, "t", LATEST).offset + messages
+            request = produce_request("t", {0: record_batch([PAYLOAD])}, acks=0)
+            for _ in range(messages):
+                connection.send(request, PRODUCE_VERSION)
+                time.sleep(0.0003)  # This sets the rate, at which each message could have its own sync.
+            wait_for(lambda: list_offset(main, "t", LATEST).offset == end, "the messages")
+
+        stream(50)
+        began, before = time.monotonic(), [syncs(node) for node in replicas]
+        stream(3000)
+        used = [syncs(node) - earlier for node, earlier in zip(replicas, before, strict=True)]
+    # A few other syncs store the state of the replicas.
+    assert max(used) <= (time.monotonic() - began) / 0.003 + 30
 
 
 def test_compaction_pauses_while_producers_keep_storage_busy(servers: Servers) -> None:

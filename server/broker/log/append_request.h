@@ -64,6 +64,7 @@ struct AppendRequest {
   // Set for a transactional batch. Its participants are partitions of the same request.
   std::shared_ptr<const TransactionJoin> transaction = {};
   std::optional<WriteConditions> conditions = {};
+  bool is_streamed = false;  // its producer does not wait for it, as SendPattern describes
 };
 
 }  // namespace andyx::server

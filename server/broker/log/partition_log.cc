@@ -43,7 +43,8 @@ void PartitionLog::produce_unchecked(AppendRequest request, MemoryCharge memory,
     return transactions_.produce(std::move(request), std::move(done), std::move(memory));
   produce_queue_.produce(request.header, std::move(request.batch), request.epoch, request.acks,
                          std::move(done), request.newest_ack, std::move(memory),
-                         request.may_overtake, request.conditions.has_value());
+                         request.may_overtake, request.conditions.has_value(),
+                         request.is_streamed ? Awaited::kByStream : Awaited::kYes);
 }
 
 // Earlier versions rely on append times that never fall.

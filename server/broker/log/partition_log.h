@@ -116,7 +116,8 @@ class PartitionLog : public std::enable_shared_from_this<PartitionLog>,
   // ---- These involve the features, so the layers above implement them.
   // Of the produce queue: a batch with its place in the log, to storage and to the other copies.
   virtual void append(const PartitionCore::Produced& produced, const batch::Header& header,
-                      SharedBytes batch, protocol::Acks acks, std::uint64_t token) = 0;
+                      SharedBytes batch, protocol::Acks acks, std::uint64_t token,
+                      Awaited awaited) = 0;
   // Messages below `to` are gone, by retention unless somebody `asked` for it. Never back, never
   // past the stable offset.
   virtual void advance_start(Offset to, bool asked = false) = 0;

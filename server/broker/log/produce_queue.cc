@@ -70,7 +70,8 @@ Status check_takes_outputs(PartitionLog& partition) {
 
 void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch,
                            protocol::Acks acks, AppendDone done, Acknowledged newest_ack,
-                           MemoryCharge memory, bool may_overtake, bool must_be_repeat) {
+                           MemoryCharge memory, bool may_overtake, bool must_be_repeat,
+                           Awaited awaited) {
   acks = std::max(acks, static_cast<protocol::Acks>(partition_.topic().effective.min_acks));
   // A drained node can be shut down as soon as its replicas have moved, possibly before the new
   // main has copied the messages that only this node has.
@@ -165,7 +166,7 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
     report_ignored_ids(partition_.loop().node(), partition_.topic_id(), header.count);
   if (acks == protocol::Acks::main) partition_.discards().note_acks_main();
   const std::uint64_t token = wait_for(std::move(waiter), append_it);
-  if (append_it) partition_.append(*produced, header, std::move(batch), acks, token);
+  if (append_it) partition_.append(*produced, header, std::move(batch), acks, token, awaited);
 }
 
 bool ProduceQueue::is_new(const batch::Header& header, ByteSpan batch) {
@@ -252,7 +253,8 @@ void ProduceQueue::append_internal(SharedBytes batch, StatusDone stored) {
   const bool append_it = !produced->duplicate;
   const std::uint64_t token =
       wait_for({status_only(std::move(stored)), kAcks, *produced}, append_it);
-  if (append_it) partition_.append(*produced, *header, std::move(batch), kAcks, token);
+  if (append_it)
+    partition_.append(*produced, *header, std::move(batch), kAcks, token, Awaited::kYes);
 }
 
 void ProduceQueue::append_marker(const TransactionMarker& marker, StatusDone stored) {

@@ -14,6 +14,7 @@
 #include "server/broker/log/version_skip.h"
 #include "server/core/partition/partition_core.h"
 #include "server/core/partition/reordered_retries.h"
+#include "server/runtime/write_queue.h"
 
 namespace andyx::server {
 
@@ -32,7 +33,8 @@ class ProduceQueue {
   // With `must_be_repeat`, a batch for which is_new() is true is rejected.
   void produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch, protocol::Acks acks,
                AppendDone done, Acknowledged newest_ack = {}, MemoryCharge memory = {},
-               bool may_overtake = false, bool must_be_repeat = false);
+               bool may_overtake = false, bool must_be_repeat = false,
+               Awaited awaited = Awaited::kYes);
   // A batch of the server's own (producer id from kInternalProducers on); `stored` on this loop
   // when it is committed, also when it was stored before.
   void append_internal(SharedBytes batch, StatusDone stored);

@@ -45,7 +45,7 @@ Status VersionSkip::append_gaps(PartitionLog& partition, PartitionCore& core) {
     const auto produced =
         core.produce(header, 0, end_time_us_ - static_cast<TimeUs>(end_ - to) * us_per_offset_);
     ANDYX_TRY(produced);
-    partition.append(*produced, header, std::move(gap), kAcks, 0);
+    partition.append(*produced, header, std::move(gap), kAcks, 0, Awaited::kYes);
     if (core.end_offset() != to)
       return fail(ErrorCode::kDiskFull, partition.describe() + ": storage rejected a write");
     partition.reader().skipped().add(from, to);

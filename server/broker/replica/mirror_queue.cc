@@ -183,7 +183,7 @@ Status MirrorQueue::append_one(const batch::Header& header, SharedBytes bytes, T
   const auto produced = core_.produce(header, 0, time_us);
   ANDYX_TRY(produced);
   assert(produced->base_offset == header.base_offset);
-  partition_.append(*produced, header, std::move(bytes), protocol::Acks::quorum, 0);
+  partition_.append(*produced, header, std::move(bytes), protocol::Acks::quorum, 0, Awaited::kYes);
   // Storage can reject a write immediately, which rolls the log back. A later batch would then
   // turn the offsets of this one into a gap.
   if (core_.end_offset() == header.end_offset()) return {};

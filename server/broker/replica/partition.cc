@@ -217,7 +217,8 @@ void Partition::produce(AppendRequest request, MemoryCharge memory, AppendDone d
 }
 
 void Partition::append(const PartitionCore::Produced& produced, const batch::Header& header,
-                       SharedBytes batch, protocol::Acks acks, std::uint64_t token) {
+                       SharedBytes batch, protocol::Acks acks, std::uint64_t token,
+                       Awaited awaited) {
   assert(is_main() && !produced.duplicate);
   batch::patch_server_fields(batch.mutable_data(), produced.epoch, produced.base_offset,
                              produced.append_time_us);
@@ -237,11 +238,12 @@ void Partition::append(const PartitionCore::Produced& produced, const batch::Hea
     cache_.append(produced.base_offset, header.count,
                   pins_much ? SharedBytes::copy_of(batch.span()) : batch);
   std::vector<storage::StatePut> puts;
-  if (auto row = log_.appended(stored, batch, acks, token)) puts.push_back(std::move(*row));
+  if (auto row = log_.appended(stored, batch, acks, token, awaited))
+    puts.push_back(std::move(*row));
   if (discards_.at_risk(acks))
     puts.push_back(discards_.will_acknowledge({produced.epoch, produced.end_offset}));
   if ((header.flags & batch::kFlagMessageIds) != 0) limit_message_ids();
-  write(stored, std::move(batch), std::move(puts), Awaited::kYes);
+  write(stored, std::move(batch), std::move(puts), awaited);
   log_.act();
 }
 

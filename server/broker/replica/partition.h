@@ -86,7 +86,8 @@ class Partition final : public SubscribedLog, private CompactionLimits {
   }
 
   void append(const PartitionCore::Produced& produced, const batch::Header& header,
-              SharedBytes batch, protocol::Acks acks, std::uint64_t token) override;
+              SharedBytes batch, protocol::Acks acks, std::uint64_t token,
+              Awaited awaited) override;
   void advance_start(Offset to, bool asked = false) override;
   bool shorten_log(Offset start) override;
   void write_ended() override;

@@ -36,7 +36,7 @@ class MainLog {
 
   Status may_append(protocol::Acks level) const;
   void appended(const batch::Header& header, const SharedBytes& batch, protocol::Acks level,
-                std::uint64_t token);
+                std::uint64_t token, Awaited awaited);
   void duplicate(Offset end, protocol::Acks level, std::uint64_t token);
   void start_advanced(Offset start);
   void notify_followers();
@@ -78,6 +78,9 @@ class MainLog {
 
   ReplicatedLog& log_;
   CoreLoop& loop_;
+  // A follower fetches a caller's batch only after it has synced the previous one, so followers
+  // pace the syncs of this log only if its latest batches were all streamed.
+  std::uint32_t streamed_in_a_row_ = 0;
   MainOptions options_;
   std::unique_ptr<MainCore> core_;
   mutable std::uint64_t lease_revocations_ = 0;  // when the core's lease was read

@@ -142,6 +142,7 @@ void ReplicaLog::answered(const protocol::ReplicaAnswer& body, const SharedBytes
   Status taken = take_batches(body, frame);
   if (taken) {
     see_distance(body);
+    is_streamed_ = body.is_streamed();
     // A cut that waits for writes still needs what came with it.
     auto state_before = std::exchange(arrived_state_, {});
     if (body.producers() != nullptr)
@@ -222,12 +223,13 @@ void ReplicaLog::see_distance(const protocol::ReplicaAnswer& body) {
 }
 
 void ReplicaLog::store(const StoreBatches& action) {
+  const bool may_be_paced = is_streamed_ && !behind_ && awaited_ == Awaited::kYes;
   for (const Arrived& each : arrived_) {
     // Storage can reject a batch during this loop. Once the rejection is over, the end has moved
     // back.
     if (!log_.storing() || log_.copy_.end < action.to) return;
     if (each.header.base_offset < action.from || each.header.end_offset() > action.to) continue;
-    log_.store(each.header, each.bytes, awaited_);
+    log_.store(each.header, each.bytes, may_be_paced ? Awaited::kByStream : awaited_);
   }
 }
 

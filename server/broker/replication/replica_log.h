@@ -70,6 +70,7 @@ class ReplicaLog {
   Awaited awaited_ = Awaited::kYes;
   std::uint32_t version_ = 0;  // of the last record that it has followed
   bool behind_ = false;
+  bool is_streamed_ = false;  // the batches of the last response
   Offset seen_end_ = 0;
   std::uint64_t lively_until_ms_ = 0;
   bool cutting_ = false;

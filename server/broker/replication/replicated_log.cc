@@ -272,12 +272,12 @@ Status ReplicatedLog::may_append(protocol::Acks level) {
 
 std::optional<storage::StatePut> ReplicatedLog::appended(const batch::Header& header,
                                                          const SharedBytes& batch,
-                                                         protocol::Acks level,
-                                                         std::uint64_t token) {
+                                                         protocol::Acks level, std::uint64_t token,
+                                                         Awaited awaited) {
   assert(leads_ && !replica());
   ++writes_under_way_;
   if (main()) {
-    main_.appended(header, batch, level, token);
+    main_.appended(header, batch, level, token, awaited);
   } else {
     copy_.epochs.record(header.main_epoch, header.base_offset);
     copy_.end = header.end_offset();

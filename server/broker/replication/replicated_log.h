@@ -133,7 +133,8 @@ class ReplicatedLog {
   // A batch with its server's fields set is about to be handed to storage. The row that has to go
   // with it, where it begins an epoch. Call act() when it has been handed on.
   std::optional<storage::StatePut> appended(const batch::Header& header, const SharedBytes& batch,
-                                            protocol::Acks level, std::uint64_t token);
+                                            protocol::Acks level, std::uint64_t token,
+                                            Awaited awaited = Awaited::kYes);
   void duplicate(Offset end, protocol::Acks level, std::uint64_t token);
   void start_advanced(Offset start);
   void notify_followers() {

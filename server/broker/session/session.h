@@ -20,6 +20,7 @@
 #include "server/broker/session/authentication.h"
 #include "server/broker/session/session_events.h"
 #include "server/broker/session/usage.h"
+#include "server/core/partition/send_pattern.h"
 
 namespace andyx::server {
 
@@ -91,6 +92,7 @@ class Session {
   bool encrypted() const { return speaker_.encrypted; }
   Authentication& authentication() { return authentication_; }
   Usage& usage() { return usage_; }
+  SendPattern& send_pattern() { return send_pattern_; }
   // Of its identity.
   std::uint8_t roles_on(const Topic& topic);
   // The first time that it is asked about this refusal.
@@ -178,6 +180,7 @@ class Session {
   Speaker speaker_;
   Authentication authentication_;
   Usage usage_{*this};
+  SendPattern send_pattern_;
   std::function<Status()> when_proved_;
   auth::Verifier next_secret_;
   std::unordered_map<TopicId, std::uint8_t> roles_;  // of its identity, where it was asked

@@ -10,5 +10,6 @@ partition_core_sources = files(
   'producer_deltas.cc',
   'producer_table.cc',
   'retention_core.cc',
+  'send_pattern.cc',
   'tail_cache.cc',
 )

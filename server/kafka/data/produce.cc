@@ -9,12 +9,14 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/net/deferred_wakes.h"
 #include "server/api/append.h"
 #include "server/base/log.h"
 #include "server/broker/calls/transaction_calls.h"
 #include "server/broker/loop/core_loop.h"
 #include "server/broker/loop/invalid_times.h"
 #include "server/broker/memory/memory_governor.h"
+#include "server/broker/session/session.h"
 #include "server/core/batch/kafka_batch.h"
 #include "server/kafka/data/current_leader.h"
 #include "server/kafka/data/handlers.h"
@@ -40,6 +42,8 @@ constexpr std::uint64_t kProduceTimeoutCheckMs = 250;
 constexpr std::uint64_t kMinUnreplicatedTimeoutMs = 30'000;
 // After this much work on a connection's compressed batches, the loop serves its other connections.
 constexpr std::uint64_t kDecompressionNsPerTurn = 2'000'000;
+// Other loops start on the batches of a larger request while this one verifies the rest.
+constexpr std::size_t kMaxBytesForOneWake = 128 * limits::kKiB;
 
 std::optional<protocol::Acks> acks_level(std::int16_t acks) {
   if (acks == 0) return protocol::Acks::none;
@@ -104,6 +108,16 @@ BatchProducer producer_of_batch(ByteSpan produced) {
   return {.id = static_cast<std::int64_t>(big_endian(kIdAt, kEpochAt)),
           .position = {.epoch = static_cast<std::int16_t>(big_endian(kEpochAt, kSequenceAt)),
                        .sequence = static_cast<std::int32_t>(big_endian(kSequenceAt, kEnd))}};
+}
+
+// Returns 2 if the batch claims to have several records, and otherwise 1.
+std::uint64_t min_records_of_batch(ByteSpan produced) {
+  constexpr std::size_t kLastOffsetDeltaAt = 23, kEnd = 27;
+  const auto is_set = [](std::uint8_t byte) { return byte != 0; };
+  return produced.size() >= kEnd &&
+                 std::ranges::any_of(produced.first(kEnd).subspan(kLastOffsetDeltaAt), is_set)
+             ? 2
+             : 1;
 }
 
 bool is_compressed_batch(ByteSpan produced) {
@@ -215,6 +229,7 @@ class ProduceCall : public std::enable_shared_from_this<ProduceCall> {
   CoreLoop& loop_;
   ProduceState& state_;  // kept alive by exchange_
   protocol::Acks acks_ = protocol::Acks::quorum;
+  bool is_streamed_ = false;
   std::optional<Rejection> rejection_;  // of the whole request
   std::optional<TransactionKey> transaction_;
   std::vector<Verified> transactional_;  // collected within one call of submit_batches()
@@ -299,6 +314,7 @@ void ProduceCall::start() {
   for (const auto& topic : request_.topic_data) batches += topic.partition_data.size();
   parts_ = std::vector<Part>(batches);
   auto part = parts_.begin();
+  std::uint64_t records = 0;
   response_.responses.reserve(request_.topic_data.size());
   for (const auto& data : request_.topic_data) {
     auto& results = response_.responses.emplace_back();
@@ -310,13 +326,19 @@ void ProduceCall::start() {
       part->result->index = produced.index;
       part->result->base_offset = -1;
       ++part;
+      records += min_records_of_batch(produced.records.span());
     }
   }
+  SendPattern& pattern = exchange_->session()->send_pattern();
+  pattern.received(records, net::monotonic_ns() / 1'000);
+  is_streamed_ = acks_ == protocol::Acks::none || pattern.is_streaming();
   state_.submit_in_order(loop_, shared_from_this());
 }
 
 bool ProduceCall::submit_batches() {
   if (exchange_->session() == nullptr) return true;  // the rest can no longer be admitted
+  std::optional<net::DeferredWakes> wakes;
+  if (exchange_->request_bytes() <= kMaxBytesForOneWake) wakes.emplace();
   const bool by_id = exchange_->version() >= kProduceTopicIdVersion;
   for (; next_topic_ < request_.topic_data.size(); ++next_topic_, next_in_topic_ = 0) {
     const auto& data = request_.topic_data[next_topic_];
@@ -402,7 +424,8 @@ void ProduceCall::submit(const RequestedTopic& topic, std::size_t topic_hash,
                                 .acks = acks_,
                                 .header = wrapped->header,
                                 .batch = std::move(wrapped->bytes),
-                                .may_overtake = may_overtake},
+                                .may_overtake = may_overtake,
+                                .is_streamed = is_streamed_},
                     .part = &part};
   if (wrapped->header.is_transactional()) return transactional_.push_back(std::move(verified));
   send_to_partition(std::move(verified));
@@ -487,6 +510,8 @@ void ProduceCall::track_retries(const Part& part) {
 void ProduceCall::finish() {
   if (!exchange_) return;
   const ExchangePtr exchange = std::exchange(exchange_, nullptr);
+  if (Session* const session = exchange->session())
+    session->send_pattern().responded(net::monotonic_ns() / 1'000);
   const ProduceResult* failed = nullptr;
   for (Part& part : parts_) {
     if (part.submitted) complete(part, exchange->version());

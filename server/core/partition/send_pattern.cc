@@ -1,0 +1,59 @@
+#include "server/core/partition/send_pattern.h"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint64_t kRequestBurstUs = 500;
+// A producer that is this slow by itself is never delayed unless others sync between its requests.
+constexpr std::uint64_t kLingerPeriodUs = SendPattern::kSyncIntervalUs + 1'000;
+// In a shorter cycle, the sync was not delayed, so a stall could not show.
+constexpr std::uint64_t kJudgedCycleUs = SendPattern::kSyncIntervalUs / 2;
+constexpr std::uint64_t kSilenceMarginUs = 300;
+constexpr int kMaxPatternScore = 8, kLingeringScore = 4, kAttemptScore = 3, kStallPenalty = 2;
+constexpr std::uint64_t kMinAttemptBackoffUs = 1'000'000, kMaxAttemptBackoffUs = 32'000'000;
+
+}  // namespace
+
+void SendPattern::received(std::uint64_t messages, std::uint64_t now_us) {
+  if (now_us - burst_us_ >= kRequestBurstUs) start_burst(now_us);
+  burst_messages_ += messages;
+  if (cycle_us_ == 0)
+    cycle_us_ = now_us;
+  else
+    longest_gap_us_ = std::max(longest_gap_us_, now_us - last_request_us_);
+  last_request_us_ = now_us;
+  ++in_flight_;
+}
+
+bool SendPattern::is_streaming() const {
+  return linger_score_ >= kLingeringScore || pipeline_score_ > 0;
+}
+
+void SendPattern::start_burst(std::uint64_t now_us) {
+  const std::uint64_t period_us = now_us - std::exchange(burst_us_, now_us);
+  const bool has_lingered = std::exchange(burst_messages_, 0) > 1 && period_us >= kLingerPeriodUs;
+  linger_score_ = std::clamp(linger_score_ + (has_lingered ? 1 : -1), 0, kMaxPatternScore);
+  if (in_flight_ > 0 && pipeline_score_ == 0 && now_us >= next_attempt_us_)
+    pipeline_score_ = kAttemptScore;
+}
+
+void SendPattern::responded(std::uint64_t now_us) {
+  assert(in_flight_ > 0);
+  --in_flight_;
+  const std::uint64_t began_us = std::exchange(cycle_us_, 0);
+  const std::uint64_t gap_us = std::exchange(longest_gap_us_, 0);
+  if (began_us == 0 || pipeline_score_ == 0 || now_us - began_us < kJudgedCycleUs) return;
+  const bool has_stalled = now_us - last_request_us_ > gap_us + (gap_us / 2) + kSilenceMarginUs;
+  pipeline_score_ =
+      std::clamp(pipeline_score_ + (has_stalled ? -kStallPenalty : 1), 0, kMaxPatternScore);
+  if (pipeline_score_ == kMaxPatternScore) backoff_us_ = 0;
+  if (pipeline_score_ > 0) return;
+  backoff_us_ = std::clamp(2 * backoff_us_, kMinAttemptBackoffUs, kMaxAttemptBackoffUs);
+  next_attempt_us_ = now_us + backoff_us_;
+}
+
+}  // namespace andyx::server

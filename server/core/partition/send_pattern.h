@@ -1,0 +1,46 @@
+// Recognizes a connection whose producer streams: it keeps sending without waiting for its
+// acknowledgements, so a short delay of a sync does not slow it down. There are two such patterns.
+//
+// - The producer lingers. It sends several messages at a time, and less often than syncs are paced.
+// - It sends while earlier requests are in flight, and continues until their responses arrive.
+//   Concurrent callers that each wait for their message also overlap their requests, but they fall
+//   silent before the response. That ends the delays for a time that doubles with each attempt.
+//
+// A caller that sends one message at a time and waits for it matches neither.
+//
+// Pure. Times are monotonic microseconds. One for each connection, on its loop.
+#pragma once
+
+#include <cstdint>
+
+namespace andyx::server {
+
+class SendPattern {
+ public:
+  // The shortest time between two syncs that only streaming producers wait for.
+  static constexpr std::uint32_t kSyncIntervalUs = 3'000;
+
+  // Counts a produce request.
+  void received(std::uint64_t messages, std::uint64_t now_us);
+  // Counts the response to a request that was passed to received().
+  void responded(std::uint64_t now_us);
+  // Returns whether the sync of the last request may be delayed.
+  bool is_streaming() const;
+
+ private:
+  void start_burst(std::uint64_t now_us);
+
+  std::uint32_t in_flight_ = 0;
+  std::uint64_t last_request_us_ = 0;
+
+  // Requests that arrive together, for example for several partitions, form a burst.
+  std::uint64_t burst_us_ = 0, burst_messages_ = 0;
+  int linger_score_ = 0;
+
+  // A cycle has the requests since the last response. It has none if `cycle_us_` is 0.
+  std::uint64_t cycle_us_ = 0, longest_gap_us_ = 0;
+  int pipeline_score_ = 0;
+  std::uint64_t next_attempt_us_ = 0, backoff_us_ = 0;
+};
+
+}  // namespace andyx::server
