@@ -1,4 +1,5 @@
-# Number of nodes. Before you lower it, drain and remove the nodes with the highest ids.
+# Number of nodes. Before you lower it, drain and remove the nodes with the highest ids. Before you raise it
+# again, delete the volume claims of the removed nodes.
 replicas: 3
 
 image:
@@ -12,6 +13,15 @@ image:
 # Server options for all nodes, with the names that andyx-server --help lists. For example:
 #   auto-create-topics: false
 options: {}
+
+upgradeCheck:
+  # Whether helm upgrade refuses a change that would make the running cluster unavailable. This needs permission to
+  # list the pods of the namespace.
+  cluster: true
+  # Whether Jobs validate the configuration with the new image, and check the nodes before a rollback.
+  jobs: true
+  # How long such a Job may take, which includes pulling the image.
+  timeoutSeconds: 180
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt. If it is set, all connections require TLS. The certificate
@@ -56,6 +66,13 @@ objectStore:
 # restores a backup from objectStore to the volume of node 1.
 restore: []
 
+offline:
+  # Arguments for andyx-server, such as [metadata, force-recover] or [check, /var/lib/andyx/data]. While there are any,
+  # no node runs, and a Job runs the command once. The chart supplies --data-dir, --node-id and the object store.
+  args: []
+  # The node whose volume the command gets.
+  node: 1
+
 mirror:
   # Kafka's brokers as HOST:PORT,... If it is set, a Deployment runs andyx-cli mirror run.
   source: ""
@@ -85,14 +102,19 @@ serviceAccount:
 # Further Secrets, such as the password of a metadata store. Each is mounted at /etc/andyx/secrets/NAME.
 extraSecrets: []
 
-# Kubernetes does not allow changes to these values after the installation. Volumes are kept if you
-# scale down or uninstall.
+# Further variables, volumes and mounts for the nodes and the Jobs, in the format of Kubernetes.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# Volumes are kept if you scale down or uninstall.
 persistence:
+  # If you raise this, helm upgrade prints the commands that grow the volumes.
   size: 20Gi
-  # The default is the cluster's default storage class.
+  # The default is the cluster's default storage class. It cannot be changed after the installation.
   storageClass: ""
 
-# The server derives its number of threads and its memory budget from the limits.
+# The server derives its number of threads and its memory budget from the limits. The memory limit must be at least 163Mi.
 resources:
   requests:
     cpu: 500m
@@ -105,6 +127,14 @@ spread:
   hosts: DoNotSchedule
   # Whether zones may differ by more than one node. DoNotSchedule needs zone labels on the hosts.
   zones: ScheduleAnyway
+
+# The zones of the nodes 1, 2 and so on, with "" for one that is unknown. This does not place the pods, so name the
+# zones that their volumes are in. The default is each pod's label topology.kubernetes.io/zone, if Kubernetes sets it.
+zones: []
+
+service:
+  # For the client Service.
+  annotations: {}
 
 serviceMonitor:
   # This needs the Prometheus Operator.
@@ -124,5 +154,10 @@ ipv6: false
 clusterDomain: cluster.local
 nodeSelector: {}
 tolerations: []
+# The rules of spread are added to this. The mirror and the Jobs get only its nodeAffinity.
+affinity: {}
+# For all objects and pods, except the volume claims.
+commonLabels: {}
+podLabels: {}
 podAnnotations: {}
 priorityClassName: ""

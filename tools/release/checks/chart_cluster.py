@@ -9,7 +9,7 @@ from typing import Any
 
 from release.checks.containers import Container, Runtime
 from release.checks.kafka import kafka_round_trip
-from release.checks.kubernetes import NAMESPACE, SECURE, render
+from release.checks.kubernetes import NAMESPACE, SECURE, mounted_files, render
 from release.checks.support import (
     Packages,
     Skipped,
@@ -38,11 +38,10 @@ class Pods:
         for source, key in (("node.pem", "tls.crt"), ("node.key", "tls.key"), ("ca.pem", "ca.crt")):
             copy(work / "certs" / source, work / "andyx-tls" / key)
         write(work / "andyx-cluster/cluster-secret", secrets.token_hex(32))
-        for key, text in objects["ConfigMap"]["data"].items():
-            write(work / objects["ConfigMap"]["metadata"]["name"] / key, text)
+        for key, text in mounted_files(spec["template"]).items():
+            write(work / "config" / key, text)
         self._volumes = {
-            volume["name"]: work
-            / (volume["secret"]["secretName"] if "secret" in volume else volume["configMap"]["name"])
+            volume["name"]: work / (volume["secret"]["secretName"] if "secret" in volume else volume["name"])
             for volume in spec["template"]["spec"]["volumes"]
         }
 

@@ -33,9 +33,20 @@ API_SERVER = "https://127.0.0.1:6443"
 
 
 def render(packages: Packages, values: list[str]) -> dict[str, Any]:
-    """Returns the chart's objects by their kind. Of the two Services, it returns the last."""
-    text = run(tool("helm"), "template", RELEASE, packages["chart"][0], *values)
+    """Returns the chart's objects by their kind. Of the two Services, it returns the last. It leaves out hooks."""
+    text = run(tool("helm"), "template", "--no-hooks", RELEASE, packages["chart"][0], *values)
     return {document["kind"]: document for document in yaml.safe_load_all(text) if document}
+
+
+def node_pod(packages: Packages, values: list[str]) -> Any:
+    return render(packages, values)["StatefulSet"]["spec"]["template"]
+
+
+def mounted_files(pod: Any) -> dict[str, str]:
+    """Returns the configuration files that the kubelet makes from the annotations of a pod."""
+    (volume,) = (each for each in pod["spec"]["volumes"] if each["name"] == "config")
+    annotations = {f"metadata.annotations['{name}']": text for name, text in pod["metadata"]["annotations"].items()}
+    return {item["path"]: annotations[item["fieldRef"]["fieldPath"]] for item in volume["downwardAPI"]["items"]}
 
 
 def check_templates(packages: Packages, work: pathlib.Path) -> None:
@@ -44,7 +55,7 @@ def check_templates(packages: Packages, work: pathlib.Path) -> None:
         run(helm, "lint", "--strict", chart, *values, cwd=work)
     (endpoint,) = render(packages, MONITORED)["ServiceMonitor"]["spec"]["endpoints"]
     expect(endpoint["scheme"] == "https", "the ServiceMonitor would send its token without TLS")
-    single = render(packages, [*MINIMAL, "--set=replicas=1"])["ConfigMap"]["data"]["server.toml"]
+    single = mounted_files(node_pod(packages, [*MINIMAL, "--set=replicas=1"]))["server.toml"]
     expect("join" not in single, "a single node with a join list would wait for ever")
     pod = render(packages, [*MINIMAL, "--set=userId=null,ipv6=true"])["StatefulSet"]["spec"]["template"]["spec"]
     expect(not {"runAsUser", "runAsGroup", "fsGroup"} & set(pod["securityContext"]), "OpenShift would reject the pod")
@@ -52,12 +63,14 @@ def check_templates(packages: Packages, work: pathlib.Path) -> None:
     stored = render(packages, [*MINIMAL, "--set=objectStore.url=s3://bucket/andyx,objectStore.credentialsSecretName=keys"])
     (server,) = stored["StatefulSet"]["spec"]["template"]["spec"]["containers"]
     lines = {f'object-store-credentials-file = "{mount["mountPath"]}/credentials"' for mount in server["volumeMounts"]}
-    configured = stored["ConfigMap"]["data"]["server.toml"].splitlines()
+    configured = mounted_files(stored["StatefulSet"]["spec"]["template"])["server.toml"].splitlines()
     expect(not lines.isdisjoint(configured), "the server would not find the credentials of its object store")
     restoring = render(packages, [*MINIMAL, "--set=objectStore.url=s3://bucket/andyx,restore={--take-over}"])
     expect(restoring["StatefulSet"]["spec"]["replicas"] == 0, "empty nodes would start during a restore")
     (job,) = restoring["Job"]["spec"]["template"]["spec"]["containers"]
-    expect(set(job["args"]) & set(server["args"]) == {"--data-dir=/var/lib/andyx/data"}, "node 1 would be empty")
+    variables = {each["name"]: each["value"] for each in job["env"]}
+    expect(f"--data-dir={variables['ANDYX_DATA_DIR']}" in server["args"], "node 1 would be empty")
+    expect(variables["ANDYX_NODE_ID"] == "1", "the restored volume would belong to another node")
     expect(job["args"][-2:] == ["--object-store=s3://bucket/andyx", "--take-over"], "the restore lacks options")
     mirroring = render(packages, [*SECURE, MIRROR])
     template = mirroring["Deployment"]["spec"]["template"]
@@ -71,6 +84,93 @@ def check_templates(packages: Packages, work: pathlib.Path) -> None:
     for mistake in ("image.repository=", "auth.required=true", "options.node-id=1", "replicas=0", "replica=3"):
         expect(not succeeds(helm, "template", chart, *MINIMAL, f"--set={mistake}"), f"the chart accepts {mistake}")
     check_external_listener(packages)
+    check_readiness(packages)
+    check_usual_values(packages)
+    check_offline_command(packages)
+    check_hooks(packages)
+    check_released_values(packages, work)
+
+
+def check_readiness(packages: Packages) -> None:
+    text = run(tool("helm"), "template", RELEASE, packages["chart"][0], *MINIMAL, EXTERNAL)
+    services = [each["spec"] for each in yaml.safe_load_all(text) if each and each["kind"] == "Service"]
+    expect(all(each.get("publishNotReadyAddresses") for each in services), "full disks would close a Service")
+    (server,) = node_pod(packages, MINIMAL)["spec"]["containers"]
+    expect(server["readinessProbe"]["httpGet"]["path"] == "/readyz/in-sync", "a second node could be evicted too soon")
+    expect(server["startupProbe"]["httpGet"]["path"] == "/healthz", "one partition could keep a pod from starting")
+
+
+def check_usual_values(packages: Packages) -> None:
+    term = {"topologyKey": "rack", "labelSelector": {}}
+    values: dict[str, Any] = {
+        "commonLabels": {"team": "payments", "tier": "any"},
+        "podLabels": {"tier": "data"},
+        "affinity": {"nodeAffinity": {}, "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}},
+        "extraEnv": [{"name": "HTTPS_PROXY", "value": "proxy:3128"}],
+        "extraVolumes": [{"name": "audit", "emptyDir": {}}],
+        "extraVolumeMounts": [{"name": "audit", "mountPath": "/audit"}],
+        "zones": ["a", "b", ""],
+    }
+    objects = render(packages, [*MONITORED, MIRROR, *(f"--set-json={name}={json.dumps(values[name])}" for name in values)])
+    expect(all(each["metadata"]["labels"]["team"] == "payments" for each in objects.values()), "an object lacks a label")
+    pod, mirror = (objects[kind]["spec"]["template"] for kind in ("StatefulSet", "Deployment"))
+    expect(pod["metadata"]["labels"]["tier"] == mirror["metadata"]["labels"]["tier"] == "data", "a pod lacks a label")
+    terms = pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    expect([each["topologyKey"] for each in terms] == ["rack", "kubernetes.io/hostname"], "an affinity is lost")
+    expect(mirror["spec"]["affinity"] == {"nodeAffinity": {}}, "the mirror would be placed like a node")
+    (server,) = pod["spec"]["containers"]
+    actual = {"extraEnv": server["env"], "extraVolumes": pod["spec"]["volumes"], "extraVolumeMounts": server["volumeMounts"]}
+    for name, entries in actual.items():
+        expect(values[name][0] in entries, f"{name} has no effect")
+    files = mounted_files(pod)
+    expect('zone = "b"' in files["node-2.toml"] and "zone" not in files["node-3.toml"], "a node has a wrong zone")
+    expect(all(each["name"] != "ANDYX_ZONE" for each in server["env"]), "a label would override the value zones")
+
+    def accepts(value: str) -> bool:
+        return succeeds(tool("helm"), "template", packages["chart"][0], *MINIMAL, f"--set={value}")
+
+    for limit in ("163Mi", "0.5Gi", "171M", "1T", "268435456", "2e9", "null"):
+        expect(accepts(f"resources.limits.memory={limit}"), f"the chart rejects the memory limit {limit}")
+    for limit in ("64Mi", "162Mi", "0.1G", "512m", "1024"):
+        expect(not accepts(f"resources.limits.memory={limit}"), f"the chart accepts the memory limit {limit}")
+    for mistake in ("zones={a,b}", "zones={a,b,c},options.zone=d", r"podLabels.app\.kubernetes\.io/name=other"):
+        expect(not accepts(mistake), f"the chart accepts {mistake}")
+
+
+def check_offline_command(packages: Packages) -> None:
+    objects = render(packages, [*SECURE, MIRROR, "--set=offline.node=2,offline.args={metadata,force-recover}"])
+    expect(objects["StatefulSet"]["spec"]["replicas"] == 0, "the node would run during an offline command")
+    expect(not {"Deployment", "PersistentVolumeClaim"} & set(objects), "an offline command creates other objects")
+    pod = objects["Job"]["spec"]["template"]
+    expect(pod["spec"]["volumes"][0]["persistentVolumeClaim"]["claimName"] == "data-andyx-2", "the volume is wrong")
+    expect({"name": "ANDYX_NODE_ID", "value": "2"} in pod["spec"]["containers"][0]["env"], "the node id is wrong")
+    expect(mounted_files(pod), "the Job lacks its configuration")
+
+
+def check_hooks(packages: Packages) -> None:
+    def hooks(*values: str) -> dict[str, Any]:
+        text = run(tool("helm"), "template", RELEASE, packages["chart"][0], *values)
+        jobs = (each for each in yaml.safe_load_all(text) if each and each["kind"] == "Job")
+        return {job["metadata"]["annotations"]["helm.sh/hook"]: job["spec"]["template"] for job in jobs}
+
+    values = [*SECURE, EXTERNAL, "--set=serviceAccount.create=true"]
+    jobs, node = hooks(*values), node_pod(packages, values)
+    # Argo CD runs the hooks of an upgrade before the installation too, when there are no nodes to ask.
+    expect(set(jobs) == {"pre-upgrade,pre-rollback", "pre-rollback"}, f"the hooks are {list(jobs)}")
+    check = jobs["pre-upgrade,pre-rollback"]
+    expect(mounted_files(check) == mounted_files(node), "the check would validate another configuration")
+    arguments = [*node["spec"]["containers"][0]["args"], "--print-config"]
+    expect(check["spec"]["containers"][0]["args"] == arguments, "the check would validate other arguments")
+    expect("serviceAccountName" not in check["spec"], "the check would wait for an account that the upgrade creates")
+    expect(not hooks(*MINIMAL, "--set=upgradeCheck.jobs=false"), "the Jobs cannot be turned off")
+
+
+def check_released_values(packages: Packages, work: pathlib.Path) -> None:
+    """With helm upgrade --reuse-values, the values that a released chart lacks are missing instead of their defaults."""
+    added = "upgradeCheck offline extraEnv extraVolumes extraVolumeMounts zones service affinity commonLabels podLabels"
+    missing = write(work / "missing.json", json.dumps(dict.fromkeys(added.split())))
+    for values in (MINIMAL, [*MONITORED, MIRROR], [*MINIMAL, "--set=objectStore.url=s3://bucket,restore={--take-over}"]):
+        expect(render(packages, [*values, f"--values={missing}"]) == render(packages, values), "a default differs")
 
 
 def check_external_listener(packages: Packages) -> None:
@@ -160,7 +260,7 @@ def check_api_server(packages: Packages, work: pathlib.Path) -> None:
 
         def helm(action: str, *values: str) -> None:
             command = [tool("helm"), action, RELEASE, str(packages["chart"][0]), f"--kubeconfig={plane.kubeconfig}"]
-            report = run(*command, *values, with_stderr=True)
+            report = run(*command, *values, "--no-hooks", with_stderr=True)  # A Job would never finish.
             expect("Warning" not in report, f"kube-apiserver warned about the chart:\n{report}")
 
         def node_ids() -> list[str]:
@@ -169,6 +269,9 @@ def check_api_server(packages: Packages, work: pathlib.Path) -> None:
 
         helm("install", *MINIMAL)
         wait_until(lambda: node_ids() == ["1", "2", "3"], "three pods are admitted")
+        keys = dict.fromkeys(("tls.crt", "tls.key", "ca.crt", "cluster-secret"), "unused")
+        for name in ("andyx-tls", "andyx-cluster", "store"):
+            plane.request(f"/api/v1/namespaces/{NAMESPACE}/secrets", {"metadata": {"name": name}, "stringData": keys})
         helm("upgrade", *SECURE, MIRROR, "--set=replicas=4,image.tag=next,extraSecrets={store},spread.hosts=ScheduleAnyway")
         wait_until(lambda: "4" in node_ids(), "a pod of the upgraded chart is admitted")
         for kind in ("ClusterIP", "NodePort", "LoadBalancer"):

@@ -23,13 +23,50 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ include "andyx.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- include "andyx.ownLabels" .Values.commonLabels }}
+{{- end -}}
+
+{{/* Takes labels from the values, which must not replace those of the chart. */}}
+{{- define "andyx.ownLabels" -}}
+{{- range $name, $value := . }}
+{{- if regexMatch `^app\.kubernetes\.io/(name|instance|version|managed-by|component)$` $name }}
+  {{- fail (printf "the label %s is set by the chart and cannot be changed" $name) }}
+{{- end }}
+{{ quote $name }}: {{ quote $value }}
+{{- end }}
+{{- end -}}
+
+{{/* The labels from the values that every pod gets. */}}
+{{- define "andyx.podLabels" -}}
+{{- include "andyx.ownLabels" (merge dict (.Values.podLabels | default dict) (.Values.commonLabels | default dict)) }}
+{{- end -}}
+
+{{/* Whether a Job works on a volume, so that no node may run. */}}
+{{- define "andyx.isOffline" -}}
+{{- if or .Values.restore (.Values.offline).args }}true{{ end -}}
+{{- end -}}
+
+{{/* The server takes three quarters of the container's memory limit as its budget, but at least 128 MB. */}}
+{{- define "andyx.checkMemory" -}}
+{{- with ((.Values.resources).limits).memory -}}
+  {{- if lt (mulf (include "andyx.bytes" .) 0.75) 128e6 -}}
+    {{- fail (printf "resources.limits.memory is %v, so the kernel would kill the server under load; the minimum is 163Mi, and at least 256Mi is advisable" .) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Converts a quantity of Kubernetes, such as 1.5Gi, to a number. */}}
+{{- define "andyx.bytes" -}}
+{{- $unit := toString . | regexFind "[A-Za-z]*$" -}}
+{{- $units := dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 -}}
+{{- mulf (toString . | trimSuffix $unit) (get $units $unit | default 1) | printf "%.0f" -}}
 {{- end -}}
 
 {{- define "andyx.hasServiceAccount" -}}
 {{- with .Values.serviceAccount }}{{ if or .create .annotations }}true{{ end }}{{ end -}}
 {{- end -}}
 
-{{/* The configuration file, which is the same for all nodes. */}}
+{{/* The configuration file, which is the same for all nodes, except for the value zones. */}}
 {{- define "andyx.config" -}}
 {{- $client := include "andyx.clientHost" . -}}
 {{- $options := dict "log-format" "json" "http-names" (list $client (printf "%s.%s" $client .Values.clusterDomain) (trimSuffix ".svc" $client)) -}}

@@ -1,4 +1,4 @@
-{{/* What the pods of the nodes and of a restore have in common. */}}
+{{/* What the pods of the nodes and of the Jobs have in common. */}}
 
 {{/* The Secrets by their paths below /etc/andyx, as JSON. */}}
 {{- define "andyx.secrets" -}}
@@ -10,10 +10,57 @@
 {{- toJson $secrets }}
 {{- end -}}
 
-{{- define "andyx.pod" -}}
+{{- define "andyx.serviceAccount" -}}
 {{- if include "andyx.hasServiceAccount" . }}
 serviceAccountName: {{ include "andyx.name" . }}
 {{- end }}
+{{- end -}}
+
+{{/* The affinity of a pod that is not a node. The terms about other pods apply only to the nodes. */}}
+{{- define "andyx.hostAffinity" -}}
+{{ pick (.Values.affinity | default dict) "nodeAffinity" | toJson }}
+{{- end -}}
+
+{{/* Takes the context and an affinity, and adds the rule that the pod does not share a host with a node. */}}
+{{- define "andyx.apartFromNodes" -}}
+{{- $affinity := index . 1 | deepCopy -}}
+{{- $apart := $affinity.podAntiAffinity | default dict -}}
+{{- $selector := dict "matchLabels" (include "andyx.selector" (first .) | fromYaml) -}}
+{{- $terms := $apart.requiredDuringSchedulingIgnoredDuringExecution | default list -}}
+{{- $terms = append $terms (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector) -}}
+{{- set $affinity "podAntiAffinity" (set $apart "requiredDuringSchedulingIgnoredDuringExecution" $terms) | toJson -}}
+{{- end -}}
+
+{{/*
+The configuration files are annotations of the pod, which it mounts. A pod therefore keeps the configuration of its
+revision until it is replaced, which it would not with a ConfigMap that all revisions share.
+*/}}
+{{- define "andyx.configFiles" -}}
+{{- $config := include "andyx.config" . | trim -}}
+{{- $files := dict "server.toml" (print $config "\n") -}}
+{{- with .Values.zones -}}
+  {{- if lt (len .) (int $.Values.replicas) -}}
+    {{- fail "zones needs an entry for each node; use \"\" for a node whose zone you do not know yet" -}}
+  {{- else if hasKey ($.Values.options | default dict) "zone" -}}
+    {{- fail "zones and options.zone exclude each other" -}}
+  {{- end -}}
+  {{- range $index, $zone := . -}}
+    {{- $line := empty $zone | ternary "" (printf "zone = %s\n" (toJson $zone)) -}}
+    {{- $_ := set $files (printf "node-%d.toml" (add1 $index)) (print $config "\n" $line) -}}
+  {{- end -}}
+{{- end -}}
+{{- toJson $files -}}
+{{- end -}}
+
+{{- define "andyx.podAnnotations" -}}
+{{- $annotations := .Values.podAnnotations | default dict | deepCopy -}}
+{{- range $file, $text := include "andyx.configFiles" . | fromJson -}}
+  {{- $_ := set $annotations (print "andyx/" $file) $text -}}
+{{- end -}}
+{{- toYaml $annotations -}}
+{{- end -}}
+
+{{- define "andyx.pod" -}}
 automountServiceAccountToken: false
 # A Service named andyx would add ANDYX_* variables, which the server reads as options.
 enableServiceLinks: false
@@ -53,23 +100,62 @@ securityContext:
 {{- define "andyx.container" -}}
 {{- $secrets := include "andyx.secrets" . | fromJson }}
 {{ include "andyx.image" . }}
-resources: {{ toJson .Values.resources }}
 volumeMounts:
   - {name: data, mountPath: /var/lib/andyx}
   - {name: config, mountPath: /etc/andyx/config, readOnly: true}
   {{- range $index, $path := keys $secrets | sortAlpha }}
   - {name: secret-{{ $index }}, mountPath: {{ printf "/etc/andyx/%s" $path | quote }}, readOnly: true}
   {{- end }}
+  {{- range .Values.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end -}}
+
+{{/* The arguments of a node, which refer to the variables POD_NAME and POD_INDEX. */}}
+{{- define "andyx.arguments" -}}
+- --config=/etc/andyx/config/{{ empty .Values.zones | ternary "server" "node-$(POD_INDEX)" }}.toml
+{{- /* The root of a volume belongs to root, and may contain lost+found. */}}
+- --data-dir=/var/lib/andyx/data
+- --node-id=$(POD_INDEX)
+- --advertise=$(POD_NAME).{{ include "andyx.nodeDomain" . }}:6540
+{{- if .Values.ipv6 }}
+- --listen=[::]:6540
+- --http-listen=[::]:8540
+{{- end }}
+{{- $any := empty .Values.ipv6 | ternary "0.0.0.0" "[::]" }}
+{{- if (.Values.kafkaExternal).address }}
+- --kafka-listen={{ $any }}:9092,external={{ $any }}:9094
+- --kafka-advertise=external={{ replace "{id}" "$(POD_INDEX)" .Values.kafkaExternal.address }}
+{{- /* The value is missing after helm upgrade --reuse-values. */}}
+{{- if dig "requireAuth" true .Values.kafkaExternal }}
+- --kafka-require-auth=external
+{{- end }}
+{{- else if .Values.ipv6 }}
+- --kafka-listen=[::]:9092
+{{- end }}
+{{- end -}}
+
+{{- define "andyx.extraEnv" -}}
+{{- range .Values.extraEnv }}
+- {{ toJson . }}
+{{- end }}
 {{- end -}}
 
 {{/* All volumes except the one for the data. */}}
 {{- define "andyx.volumes" -}}
 {{- $secrets := include "andyx.secrets" . | fromJson }}
 - name: config
-  configMap: {name: {{ include "andyx.name" . }}}
+  downwardAPI:
+    items:
+      {{- range $file, $_ := include "andyx.configFiles" . | fromJson }}
+      - {path: {{ $file }}, fieldRef: {fieldPath: "metadata.annotations['andyx/{{ $file }}']"}}
+      {{- end }}
 {{- range $index, $path := keys $secrets | sortAlpha }}
 - name: secret-{{ $index }}
   secret: {secretName: {{ get $secrets $path | quote }}, defaultMode: 288} # 0440
+{{- end }}
+{{- range .Values.extraVolumes }}
+- {{ toJson . }}
 {{- end }}
 {{- end -}}
 

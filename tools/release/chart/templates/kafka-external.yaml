@@ -40,9 +40,9 @@ spec:
     {{- include "andyx.selector" $ | nindent 4 }}
   {{- if $id }}
     statefulset.kubernetes.io/pod-name: {{ include "andyx.name" $ }}-{{ $id }}
-  # A node can lead some partitions before its pod is ready.
-  publishNotReadyAddresses: true
   {{- end }}
+  # A node can serve clients and lead partitions while its pod is not ready.
+  publishNotReadyAddresses: true
   ports:
     - name: kafka
       port: {{ $port }}

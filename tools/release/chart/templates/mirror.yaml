@@ -1,5 +1,5 @@
 {{- $mirror := .Values.mirror | default dict }}
-{{- if and $mirror.source (not .Values.restore) }}
+{{- if and $mirror.source (not (include "andyx.isOffline" .)) }}
 {{- $secrets := dict "source" $mirror.sourceSecretName "token" $mirror.tokenSecretName }}
 {{- if .Values.auth.required }}{{ $_ := required "with auth.required, the mirror needs mirror.tokenSecretName" $mirror.tokenSecretName }}{{ end }}
 apiVersion: apps/v1
@@ -21,9 +21,12 @@ spec:
       labels:
         app.kubernetes.io/name: andyx-mirror
         app.kubernetes.io/instance: {{ .Release.Name | quote }}
+        {{- include "andyx.podLabels" . | indent 8 }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
+      {{- include "andyx.serviceAccount" . | indent 6 }}
       {{- include "andyx.pod" . | trim | nindent 6 }}
+      affinity: {{ include "andyx.hostAffinity" . }}
       containers:
         - name: mirror
           {{- include "andyx.image" . | trim | nindent 10 }}

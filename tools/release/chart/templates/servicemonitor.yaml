@@ -4,10 +4,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ include "andyx.name" . }}
   labels:
-    {{- include "andyx.labels" . | nindent 4 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "andyx.labels" . | fromYaml | merge dict (.Values.serviceMonitor.labels | default dict) | toYaml | nindent 4 }}
 spec:
   # The alert rules expect the job name andyx.
   jobLabel: app.kubernetes.io/name

@@ -17,7 +17,7 @@ spec:
     - {name: http, port: 8540, targetPort: http}
     - {name: kafka, port: 9092, targetPort: kafka}
 ---
-# Clients are sent only to nodes that are ready.
+# A node that is not ready can still serve clients, for example while it catches up or its disk is full.
 apiVersion: v1
 kind: Service
 metadata:
@@ -25,7 +25,11 @@ metadata:
   labels:
     {{- include "andyx.labels" . | nindent 4 }}
     app.kubernetes.io/component: clients
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  publishNotReadyAddresses: true
   selector:
     {{- include "andyx.selector" . | nindent 4 }}
   ports:
