@@ -40,6 +40,8 @@ part_packages() {
   step packages in_clients . timeout $seconds ../tools/packages deb tarball image chart wheel --check $depth
 }
 
+part_kubernetes() { ANDYX_BUILD_DIR=$(realpath "$build") step kubernetes timeout 2400 tools/test-kubernetes; }
+
 part_fuzz() {
   local target seconds=${ANDYX_FUZZ_SECONDS:-$($nightly && echo 60 || echo 20)}
   for target in frame message batch kafka mirror schema; do
