@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base/environment_options.h"
+
 namespace andyx {
 
 // The program, followed by the commands that lead to an argument.
@@ -72,7 +74,8 @@ inline void check_repeatable(const CLI::Option& option) {
                              (is_comma_list(option) ? "; separate its values with commas" : ""));
 }
 
-// Parses the arguments, and returns warnings about those that may not do what the user expects.
+// Parses the arguments and the variables, and returns warnings about arguments that may not do what
+// the user expects.
 // Throws CLI::ParseError as CLI::App::parse() does.
 inline std::vector<std::string> parse_command_line(CLI::App& app, int argc,
                                                    const char* const* argv) {
@@ -110,7 +113,9 @@ inline std::vector<std::string> parse_command_line(CLI::App& app, int argc,
         "--version prints the version of the program, and cannot be combined with a command");
   }
   std::ranges::reverse(words);
+  const OnlyVariablesOf variables(app, path);
   app.parse(std::move(words));
+  apply_variables(app);
   for (const CLI::Option* option : given) warn_of_replaced_values(*option, warnings);
   return warnings;
 }

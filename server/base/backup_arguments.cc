@@ -5,7 +5,6 @@
 #include <memory>
 #include <string>
 #include "protocol/base/command_line.h"
-#include "protocol/base/environment_options.h"
 #include "protocol/base/size_text.h"
 #include "server/base/config_options.h"
 #include "server/base/help_formatter.h"
@@ -86,7 +85,6 @@ std::expected<BackupArguments, int> parse_backup_arguments(int argc, const char*
       throw CLI::ValidationError("this needs a running cluster; use andyx-cli backup " + word);
     for (const std::string& warning : parse_command_line(app, argc, argv))
       std::cerr << "andyx-server: warning: " << warning << '\n';
-    reject_invalid_variables(app);
     if (restore.parsed() && !arguments.take_over && !read_only)
       throw CLI::RequiredError("Either --take-over or --read-only");
   } catch (const CLI::ParseError& error) {

@@ -14,7 +14,6 @@
 
 #include "protocol/auth/secret_file.h"
 #include "protocol/base/command_line.h"
-#include "protocol/base/environment_options.h"
 #include "protocol/base/nearest_name.h"
 #include "protocol/base/secret_text.h"
 #include "server/base/config_file.h"
@@ -302,7 +301,6 @@ ParsedConfig parse_config(int argc, const char* const* argv) {
   std::vector<std::string> warnings;
   try {
     warnings = parse_command_line(app, argc, argv);
-    reject_invalid_variables(app);
   } catch (const CLI::ParseError& error) {
     std::ostringstream out, err;
     int code = app.exit(error, out, err);

@@ -6,7 +6,6 @@
 #include <CLI/CLI.hpp>
 
 #include "protocol/base/command_line.h"
-#include "protocol/base/environment_options.h"
 #include "server/base/help_formatter.h"
 #include "server/base/usage_error.h"
 
@@ -139,7 +138,6 @@ std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const c
   try {
     for (const std::string& warning : parse_command_line(app, argc, argv))
       std::cerr << "andyx-server: warning: " << warning << '\n';
-    reject_invalid_variables(app);
   } catch (const CLI::ParseError& error) {
     return std::unexpected(app.exit(error) == 0 ? 0 : 1);
   }

@@ -203,6 +203,7 @@ node_suites = {
   ],
   'jwt-keys': [
     'base/jwt_keys_test.cc',
+    'base/variables_test.cc',
   ],
   'backup': ['backup/remote_log_test.cc', 'backup/upload_failures_test.cc', 'backup/upload_queue_test.cc'],
   'disks': ['broker/disks/isolated_shard_test.cc', 'broker/disks/restore_queue_test.cc'],

@@ -10,6 +10,7 @@
 
 #include "clients/text/show_text.h"
 #include "protocol/base/durable_file.h"
+#include "protocol/base/environment_options.h"
 #include "protocol/base/secret_text.h"
 #include "protocol/formats/json.h"
 #include "protocol/formats/schema.h"
@@ -237,10 +238,7 @@ bool Profiles::is_profile_command() const {
 }
 
 void Profiles::take_environment() const {
-  for (const auto& [option, name] : variables_) {
-    if (const std::string value = variable(name.c_str()); !value.empty() && option->empty())
-      option->add_result(value)->run_callback();
-  }
+  for (const auto& [option, name] : variables_) apply_variable(*option, name);
 }
 
 Status Profiles::take(CLI::App& app, GlobalOptions& global) const {

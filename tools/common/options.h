@@ -20,7 +20,6 @@
 #include "clients/text/choices.h"
 #include "clients/text/time_text.h"
 #include "protocol/base/command_line.h"
-#include "protocol/base/environment_options.h"
 #include "protocol/base/size_text.h"
 #include "protocol/net/loop.h"
 #include "tools/common/credentials.h"
@@ -220,7 +219,6 @@ inline void print_warnings(const CLI::App& app, const std::vector<std::string>& 
 inline std::optional<ExitStatus> run_parser(CLI::App& app, int argc, const char* const* argv) {
   try {
     print_warnings(app, parse_command_line(app, argc, argv));
-    reject_invalid_variables(app);
     return std::nullopt;
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? kDone : kWrongUsage;
