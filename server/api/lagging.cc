@@ -197,7 +197,7 @@ void add_stuck_groups(Lagging& lagging) {
     Problem& found = lagging.problems.emplace_back(lag_problem(
         problems::kFallingBehind, one,
         fmt::format("is not advancing in partition {}", one.stuck_partitions.front()),
-        "Check the log of its consumers. If they cannot process the next message, stop them, and skip it with andyx-cli group reset."));
+        "Check the log of its consumers. If they cannot process the next message, stop them, and skip it with andyx-cli group reset. A consumer with auto.offset.reset=latest also skips what arrives before its first commit."));
     found.partitions = one.stuck_partitions;
   }
 }

@@ -94,16 +94,20 @@ def test_a_group_is_owed_what_arrives_after_its_assignment(clocked: tuple[Node, 
 
 def test_a_group_without_commits_is_listed_if_its_consumer_keeps_restarting(clocked: tuple[Node, Clock]) -> None:
     node, clock = clocked
-    node.cli("produce", "t", "poison")
+    # A scheduled job that starts at the end looks the same, so earlier messages are not its lag.
+    node.cli("produce", "t", "earlier")
     clock.set_ahead(120)
-    for _ in range(3):
+    for _ in range(5):
         with member(node, "crashing", "consumer"):
             assert listed_subscriptions(node) == {}
+    clock.set_ahead(130)
+    node.cli("produce", "t", "poison")
+    clock.set_ahead(250)
     with member(node, "crashing", "consumer"):
         assert await_problem(node, "falling_behind", subscription="kafka:crashing")["partitions"] == [0]
     await_problem(node, "no_consumer", subscription="kafka:crashing")
     with member(node, "crashing", "consumer") as repaired:
-        repaired.commit(offsets=[TopicPartition("t", 0, 1)], asynchronous=False)
+        repaired.commit(offsets=[TopicPartition("t", 0, 2)], asynchronous=False)
         await_cleared(node, "falling_behind", "no_consumer")
 
 

@@ -119,10 +119,8 @@ GroupLag group_lag(PartitionLog& partition, const GroupOnTopic& group) {
   const Offset start = partition.core().start_offset();
   const Offset end = std::max(start, partition.core().committed_offset());
   const auto position = group_position(partition, group);
-  Offset next = position ? *position : first_owed_offset(partition, group).value_or(end);
-  // The message at which such a consumer fails can be older than its group.
-  if (keeps_restarting(group)) next = start;
-  next = std::clamp(next, start, end);
+  const Offset next = std::clamp(
+      position ? *position : first_owed_offset(partition, group).value_or(end), start, end);
   const bool assigned = member_with(group, partition.index()) != nullptr;
   std::string_view state = next == end ? "nothing to deliver" : "";
   // The transaction may be the reason why the group has had nothing to commit.
