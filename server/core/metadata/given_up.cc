@@ -30,6 +30,14 @@ void note_given_up(Image& image, TopicId topic, TimeUs now_us) {
   put_topic(image, std::move(changed));
 }
 
+void forget_given_up(Image& image, TopicId topic, TimeUs loss_us) {
+  const auto found = image.find_topic(topic);
+  if (!found || loss_us == 0 || given_up_us(*found) != loss_us) return;
+  Topic changed = *found;
+  changed.own.values.erase(kGivenUpTimeKey);
+  put_topic(image, std::move(changed));
+}
+
 Outcome NoteGivenUpCommand::apply(Image& image, TimeUs time_us) const {
   if (auto status = require_feature_level(image, kLevel, "a record of a lost replica"); !status)
     return {.status = status};

@@ -11,5 +11,7 @@ namespace andyx::server {
 TimeUs given_up_us(const Topic& topic);
 // Records a loss with a time that differs from all earlier ones. Does nothing below level 5.
 void note_given_up(Image& image, TopicId topic, TimeUs now_us);
+// Forgets the topic's loss if it has this time, because the user has accepted it.
+void forget_given_up(Image& image, TopicId topic, TimeUs loss_us);
 
 }  // namespace andyx::server

@@ -7,6 +7,7 @@
 
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/cluster_scope.h"
+#include "server/core/metadata/given_up.h"
 
 namespace andyx::server {
 namespace {
@@ -36,6 +37,13 @@ void put_mute(OwnSettings& own, const ProblemMute& mute) {
 bool is_mute_obsolete(const ProblemMute& mute, const Image& image, TimeUs time_us) {
   return (mute.accepted_messages == 0 && mute.until_us <= time_us) ||
          (mute.topic != 0 && !image.find_topic(mute.topic));
+}
+
+// Such a loss is forgotten instead. One disk can have hundreds of topics, and their mutes would
+// last as long as the topics do. The id ends with the time of the loss.
+bool accepts_given_up(const ProblemMute& mute) {
+  return mute.accepted_messages != 0 && mute.topic != 0 &&
+         mute.problem.starts_with("messages_given_up:");
 }
 
 }  // namespace
@@ -76,7 +84,7 @@ Outcome MuteProblemsCommand::apply(Image& image, TimeUs time_us) const {
     if (is_mute_obsolete(mute, image, time_us)) own.values.erase(mute_key(mute.problem));
   }
   for (const ProblemMute& mute : mutes) {
-    if (is_mute_obsolete(mute, image, time_us))
+    if (is_mute_obsolete(mute, image, time_us) || accepts_given_up(mute))
       own.values.erase(mute_key(mute.problem));
     else
       put_mute(own, mute);
@@ -86,6 +94,11 @@ Outcome MuteProblemsCommand::apply(Image& image, TimeUs time_us) const {
                            fmt::format("at most {} problems can be muted or accepted", kMaxMutes),
                            "Unmute some of them, or mute a code instead of single problems.")};
   put_cluster_settings(image, std::move(own));
+  for (const ProblemMute& mute : mutes) {
+    if (!accepts_given_up(mute)) continue;
+    const std::uint64_t loss_us = number_of(mute.problem.substr(mute.problem.rfind(':') + 1));
+    forget_given_up(image, mute.topic, static_cast<TimeUs>(loss_us));
+  }
   return {};
 }
 
