@@ -32,9 +32,9 @@ class BackgroundBudget {
   void count_foreground(Duration waited);
   // Does the same for a write that has become durable.
   void count_commit(Duration waited);
-  // Charges work that has just ended, and returns how long its job must pause. That never leaves
-  // the job less than `min_share` of the time, so 1 means no pause. The minimum rate for its reads
-  // and writes rises with that share too, and is 40 MiB per second at a quarter.
+  // Charges work that has just ended, and returns how long its job must pause. The job keeps at
+  // least `min_share` of the time, or else a rate for its `bytes` that rises with that share and is
+  // 40 MiB per second at a quarter. The share 1 means no pause.
   Duration charge(Duration worked, double min_share, std::uint64_t bytes = 0);
 
   // Totals of charge().

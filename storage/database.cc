@@ -431,6 +431,7 @@ Status Database::merge_log_files(std::span<const LogFile> files,
   std::vector<std::string> names;
   names.reserve(files.size());
   for (const LogFile& file : files) names.push_back("/" + file.name);
+  table_pace_->unpaced_thread = std::this_thread::get_id();
   filter_->keep_only(files.front().lowest, files.back().highest, living);
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kNoCompression;

@@ -22,6 +22,8 @@ PacedTable::PacedTable(std::unique_ptr<rocksdb::FSWritableFile> file,
 
 rocksdb::IOStatus PacedTable::Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                                      rocksdb::IODebugContext* debug) {
+  if (pace_->unpaced_thread == std::this_thread::get_id())
+    return target()->Append(data, options, debug);
   for (rocksdb::Slice rest = data; !rest.empty();) {
     const rocksdb::Slice piece(rest.data(), std::min(rest.size(), kTablePieceBytes));
     rest.remove_prefix(piece.size());

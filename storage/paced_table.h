@@ -10,6 +10,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <thread>
 
 #include "storage/background_budget.h"
 
@@ -19,6 +20,8 @@ namespace andyx::storage {
 struct TablePace {
   std::shared_ptr<BackgroundBudget> budget;
   std::atomic<bool> is_urgent{false};  // the writer is waiting for a flush, or soon will be
+  // The thread that frees space also merges tables, and it must keep up with the producers.
+  std::atomic<std::thread::id> unpaced_thread{};
 };
 
 class PacedTable final : public rocksdb::FSWritableFileOwnerWrapper {

@@ -225,7 +225,7 @@ Status Sorter::sort() {
 }
 
 // If the page cache has lost a generation, each of its small batches would be a read from the disk.
-Status Sorter::prefetch(std::span<const RunRow> rows) {
+Status Sorter::prefetch(std::span<const RunRow> rows, double min_share) {
   std::map<Generation, std::uint64_t> planned_bytes;
   for (const RunRow& row : rows) planned_bytes[row.run.generation] += row.run.bytes;
   Segments& segments = parts_.database.segments();
@@ -236,8 +236,7 @@ Status Sorter::prefetch(std::span<const RunRow> rows) {
       const std::uint64_t end = segments.file_bytes(file);
       for (std::uint64_t from = 0; from < end; from += kSortPrefetchBytes) {
         const std::uint64_t to = std::min(from + kSortPrefetchBytes, end);
-        if (segments.prefetch_if_uncached(file, from, to))
-          ANDYX_TRY(rest(SortPace::kMinShare, to - from));
+        if (segments.prefetch_if_uncached(file, from, to)) ANDYX_TRY(rest(min_share, to - from));
       }
     }
   }
@@ -245,7 +244,6 @@ Status Sorter::prefetch(std::span<const RunRow> rows) {
 }
 
 Status Sorter::copy(std::span<const RunRow> rows, std::uint64_t plan_bytes) {
-  ANDYX_TRY(prefetch(rows));
   Copier copier(parts_);
   copier.add(rows);
   const auto now = [this] {
@@ -255,6 +253,7 @@ Status Sorter::copy(std::span<const RunRow> rows, std::uint64_t plan_bytes) {
   const std::uint64_t waiting_bytes =
       (parts_.table.open_generation() - 1 - surveyed_through_) * generation_bytes_;
   SortPace pace(std::max(plan_bytes, generation_bytes_), waiting_bytes, now());
+  ANDYX_TRY(prefetch(rows, pace.min_share(now())));
   while (!copier.is_done()) {
     const std::uint64_t step_bytes = pace.start_step(now());
     if (!has_room(step_bytes)) return fail(ErrorCode::kDiskFull, "the disk is too full to sort");
@@ -263,7 +262,8 @@ Status Sorter::copy(std::span<const RunRow> rows, std::uint64_t plan_bytes) {
     progressed();
     sorted_bytes_ += *copied_bytes;
     parts_.health.use_room(*copied_bytes);
-    ANDYX_TRY(rest(pace.min_share(now()), *copied_bytes, pace.end_step(*copied_bytes, now())));
+    const SortPace::Duration pause = pace.end_step(*copied_bytes, now());
+    ANDYX_TRY(rest(pace.min_share(now()), *copied_bytes, pause));
   }
   return {};
 }

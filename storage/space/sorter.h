@@ -41,7 +41,7 @@ class Sorter {
   bool is_due();
   SortStall obstacle() const;
   Status sort();
-  Status prefetch(std::span<const RunRow> rows);
+  Status prefetch(std::span<const RunRow> rows, double min_share);
   Status copy(std::span<const RunRow> rows, std::uint64_t plan_bytes);
   Status finish_plan(bool has_sorted);
   bool has_room(std::uint64_t bytes) const;

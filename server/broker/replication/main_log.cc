@@ -19,7 +19,7 @@ namespace andyx::server {
 namespace {
 
 constexpr std::uint64_t kPullHealsWithinMs = 1'000;
-constexpr std::uint32_t kStreamedBatches = 16;
+constexpr std::size_t kMinStreamedBatches = 16;
 
 // Reads the batches that a replica lacks. After a purge or soft retention the log can start inside
 // a batch, and the replica's log can end inside a gap. It then gets only the rest of that batch.
@@ -94,8 +94,7 @@ Status MainLog::may_append(protocol::Acks level) const {
 
 void MainLog::appended(const batch::Header& header, const SharedBytes& batch, protocol::Acks level,
                        std::uint64_t token, Awaited awaited) {
-  streamed_in_a_row_ =
-      awaited == Awaited::kByStream ? std::min(streamed_in_a_row_ + 1, kStreamedBatches) : 0;
+  streamed_in_a_row_ = awaited == Awaited::kByStream ? streamed_in_a_row_ + 1 : 0;
   recent_.push_back({header, batch});
   core_->appended(header.end_offset(), level, token, replication_now_ms());
   log_.shared_.pulls.wake(log_.partition_);
@@ -310,6 +309,7 @@ void MainLog::answer_read(const AnswerFetch& action, const Puller& puller,
 void MainLog::send_answer(const Puller& puller, const FetchAnswer& answer, batch::Runs batches) {
   if (const std::uint64_t rate = throttled_rate(puller.node); rate != 0)
     loop_.node().leader_throttle.charge(batches.stored_bytes(), rate);
+  const bool is_streamed = streamed_in_a_row_ >= std::max(batches.size(), kMinStreamedBatches);
   const auto body = [&](flatbuffers::FlatBufferBuilder& builder,
                         flatbuffers::Offset<flatbuffers::Vector<std::uint8_t>> payload) {
     flatbuffers::Offset<flatbuffers::Vector<std::uint8_t>> state;
@@ -326,7 +326,7 @@ void MainLog::send_answer(const Puller& puller, const FetchAnswer& answer, batch
         static_cast<std::uint8_t>(answer.refusal), answer.main_epoch, answer.epoch,
         answer.incarnation, answer.request, answer.from, answer.to, answer.epoch_end, answer.start,
         answer.durable, answer.committed, state, payload, answer.marks.clean, answer.marks.horizon,
-        answer.marks.reach, remote, answer.synced_epoch, streamed_in_a_row_ == kStreamedBatches);
+        answer.marks.reach, remote, answer.synced_epoch, is_streamed);
     return frame::Body{static_cast<std::uint8_t>(protocol::Body::ReplicaAnswer), made.Union()};
   };
   auto frame =

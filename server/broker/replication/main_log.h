@@ -80,7 +80,7 @@ class MainLog {
   CoreLoop& loop_;
   // A follower fetches a caller's batch only after it has synced the previous one, so followers
   // pace the syncs of this log only if its latest batches were all streamed.
-  std::uint32_t streamed_in_a_row_ = 0;
+  std::uint64_t streamed_in_a_row_ = 0;
   MainOptions options_;
   std::unique_ptr<MainCore> core_;
   mutable std::uint64_t lease_revocations_ = 0;  // when the core's lease was read

@@ -35,7 +35,10 @@ bool SendPattern::is_streaming() const {
 
 void SendPattern::start_burst(std::uint64_t now_us) {
   const std::uint64_t period_us = now_us - std::exchange(burst_us_, now_us);
-  const bool has_lingered = std::exchange(burst_messages_, 0) > 1 && period_us >= kLingerPeriodUs;
+  // The period of a producer that reacts to its responses includes our own delays.
+  const bool is_reaction = in_flight_ == 0 && now_us - last_response_us_ < kRequestBurstUs;
+  const bool has_lingered =
+      std::exchange(burst_messages_, 0) > 1 && period_us >= kLingerPeriodUs && !is_reaction;
   linger_score_ = std::clamp(linger_score_ + (has_lingered ? 1 : -1), 0, kMaxPatternScore);
   if (in_flight_ > 0 && pipeline_score_ == 0 && now_us >= next_attempt_us_)
     pipeline_score_ = kAttemptScore;
@@ -44,6 +47,7 @@ void SendPattern::start_burst(std::uint64_t now_us) {
 void SendPattern::responded(std::uint64_t now_us) {
   assert(in_flight_ > 0);
   --in_flight_;
+  last_response_us_ = now_us;
   const std::uint64_t began_us = std::exchange(cycle_us_, 0);
   const std::uint64_t gap_us = std::exchange(longest_gap_us_, 0);
   if (began_us == 0 || pipeline_score_ == 0 || now_us - began_us < kJudgedCycleUs) return;

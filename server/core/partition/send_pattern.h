@@ -31,7 +31,7 @@ class SendPattern {
   void start_burst(std::uint64_t now_us);
 
   std::uint32_t in_flight_ = 0;
-  std::uint64_t last_request_us_ = 0;
+  std::uint64_t last_request_us_ = 0, last_response_us_ = 0;
 
   // Requests that arrive together, for example for several partitions, form a burst.
   std::uint64_t burst_us_ = 0, burst_messages_ = 0;

@@ -86,6 +86,10 @@ TEST_CASE("a caller that waits for each batch of messages keeps its rate") {
   }
 }
 
+TEST_CASE("a caller does not count as lingering because its own syncs are slow") {
+  CHECK(run({.messages = 100, .callers = 1}, 5'000).delayed_share == 0);
+}
+
 TEST_CASE("a producer that lingers or pipelines its messages streams") {
   CHECK(run({.period_us = 5'000, .messages = 6}, 300).delayed_share > 0.99);
   CHECK(run({.period_us = 100}, 300).delayed_share > 0.99);
