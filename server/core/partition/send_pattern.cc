@@ -12,7 +12,9 @@ constexpr std::uint64_t kRequestBurstUs = 500;
 constexpr std::uint64_t kLingerPeriodUs = SendPattern::kSyncIntervalUs + 1'000;
 // In a shorter cycle, the sync was not delayed, so a stall could not show.
 constexpr std::uint64_t kJudgedCycleUs = SendPattern::kSyncIntervalUs / 2;
-constexpr std::uint64_t kSilenceMarginUs = 300;
+// A client can send the last of its waiting callers late, when its own linger ends. A stream must
+// therefore have no long gap anywhere in the cycle.
+constexpr std::uint64_t kSilenceMarginUs = 300, kMaxSilenceUs = 1'000, kMaxStreamGapUs = 1'250;
 constexpr int kMaxPatternScore = 8, kLingeringScore = 4, kAttemptScore = 3, kStallPenalty = 2;
 constexpr std::uint64_t kMinAttemptBackoffUs = 1'000'000, kMaxAttemptBackoffUs = 32'000'000;
 
@@ -47,11 +49,13 @@ void SendPattern::start_burst(std::uint64_t now_us) {
 void SendPattern::responded(std::uint64_t now_us) {
   assert(in_flight_ > 0);
   --in_flight_;
-  last_response_us_ = now_us;
-  const std::uint64_t began_us = std::exchange(cycle_us_, 0);
+  const std::uint64_t previous_us = std::exchange(last_response_us_, now_us);
+  const std::uint64_t first_us = std::exchange(cycle_us_, 0);
   const std::uint64_t gap_us = std::exchange(longest_gap_us_, 0);
-  if (began_us == 0 || pipeline_score_ == 0 || now_us - began_us < kJudgedCycleUs) return;
-  const bool has_stalled = now_us - last_request_us_ > gap_us + (gap_us / 2) + kSilenceMarginUs;
+  if (pipeline_score_ == 0 || now_us - previous_us < kJudgedCycleUs) return;
+  const bool has_stalled =
+      first_us == 0 || std::max(gap_us, first_us - previous_us) > kMaxStreamGapUs ||
+      now_us - last_request_us_ > std::min(gap_us + (gap_us / 2) + kSilenceMarginUs, kMaxSilenceUs);
   pipeline_score_ =
       std::clamp(pipeline_score_ + (has_stalled ? -kStallPenalty : 1), 0, kMaxPatternScore);
   if (pipeline_score_ == kMaxPatternScore) backoff_us_ = 0;

@@ -86,6 +86,21 @@ TEST_CASE("a caller that waits for each batch of messages keeps its rate") {
   }
 }
 
+TEST_CASE("callers whose client sends some of them only after its linger are not a stream") {
+  for (const std::uint64_t linger_us : {1'000, 2'000}) {
+    SendPattern pattern;
+    int delayed_cycles = 0;
+    for (std::uint64_t now_us = kStartUs; now_us < kStartUs + 3'000'000; now_us += 3'000) {
+      pattern.received(32, now_us + 200);
+      pattern.received(32, now_us + 200 + linger_us);
+      delayed_cycles += pattern.is_streaming() ? 1 : 0;
+      pattern.responded(now_us + 3'000);
+      pattern.responded(now_us + 3'000);
+    }
+    CHECK(delayed_cycles <= 6);
+  }
+}
+
 TEST_CASE("a caller does not count as lingering because its own syncs are slow") {
   CHECK(run({.messages = 100, .callers = 1}, 5'000).delayed_share == 0);
 }
