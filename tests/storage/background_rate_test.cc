@@ -54,7 +54,8 @@ Outcome run(double volume_mib_per_second, double min_share, bool charges_bytes =
       commit_ends = Duration::max();
     }
     if (commit_ends == Duration::max() && model_time >= commit_began + kCommitPeriod) {
-      commit_ends = volume.end_of(12 * kMiB * ((model_time - commit_began) / 1.0s));
+      commit_ends = volume.end_of(
+          12 * kMiB * (std::chrono::duration<double>(model_time - commit_began).count()));
       commit_began = model_time;
     }
     if (model_time >= step_ends) {

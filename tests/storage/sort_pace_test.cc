@@ -34,7 +34,7 @@ Outcome sort_beside(std::uint64_t producer_mib_per_second, std::uint64_t waiting
     copied += bytes;
     outcome.largest_step_bytes = std::max(outcome.largest_step_bytes, bytes);
   }
-  outcome.seconds = time / 1.0s;
+  outcome.seconds = std::chrono::duration<double>(time).count();
   return outcome;
 }
 
