@@ -93,16 +93,7 @@ def test_a_sync_interval_limits_the_syncs_of_a_stream(servers: Servers) -> None:
     assert 100 <= syncs(node) - before <= intervals + 10
 
 
-@pytest.mark.parametrize("nodes", [1, 3])
-def test_the_syncs_of_a_producer_that_does_not_wait_are_paced_on_every_replica(servers: Servers, nodes: int) -> None:
-    if nodes == 1:
-        main = servers.start_node()
-        main.create_topic("t")
-        replicas = [main]
-    else:
-        cluster = servers.start_cluster()
-        cluster.create_topic("t", 1, "--replication-factor", "3")
-        main, replicas = cluster.main_of("t"), list(cluster)
+def check_that_a_stream_is_paced(main: Node, replicas: list[Node]) -> None:
     with Connection(main.kafka) as connection:
 
         def stream(messages: int) -> None:
@@ -119,6 +110,17 @@ def test_the_syncs_of_a_producer_that_does_not_wait_are_paced_on_every_replica(s
         used = [syncs(node) - earlier for node, earlier in zip(replicas, before, strict=True)]
     # A few other syncs store the state of the replicas.
     assert max(used) <= (time.monotonic() - began) / 0.003 + 30
+
+
+def test_the_syncs_of_a_producer_that_does_not_wait_are_paced(servers: Servers) -> None:
+    node = servers.start_node()
+    node.create_topic("t")
+    check_that_a_stream_is_paced(node, [node])
+
+
+def test_followers_pace_the_syncs_of_such_a_producer_too(cluster: Cluster) -> None:
+    cluster.create_topic("t", 1, "--replication-factor", "3")
+    check_that_a_stream_is_paced(cluster.main_of("t"), list(cluster))
 
 
 def test_compaction_pauses_while_producers_keep_storage_busy(servers: Servers) -> None:
