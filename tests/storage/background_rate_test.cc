@@ -35,10 +35,10 @@ struct Volume {
 
 struct Outcome {
   double job_mib_per_second = 0;
-  Duration median_commit{};
+  Duration p99_commit{};
 };
 
-// Runs a job in steps of 1 MiB for a minute, while producers commit 12 MiB per second.
+// Runs a job in steps of 4 MiB for a minute, while producers commit 12 MiB per second.
 Outcome run(double volume_mib_per_second, double min_share, bool charges_bytes = true) {
   constexpr Duration kCommitPeriod = 4ms, kTotal = 60s;
   BackgroundBudget budget([] { return model_time; });
@@ -61,21 +61,21 @@ Outcome run(double volume_mib_per_second, double min_share, bool charges_bytes =
     if (model_time >= step_ends) {
       ++steps;
       step_begins = model_time +
-                    budget.charge(model_time - step_begins, min_share, charges_bytes ? 1 << 20 : 0);
+                    budget.charge(model_time - step_begins, min_share, charges_bytes ? 4 << 20 : 0);
       step_ends = Duration::max();
     }
-    if (step_ends == Duration::max() && model_time >= step_begins) step_ends = volume.end_of(kMiB);
+    if (step_ends == Duration::max() && model_time >= step_begins)
+      step_ends = volume.end_of(4 * kMiB);
   }
   std::ranges::sort(waits);
-  return {steps / (kTotal / 1s), waits[waits.size() / 2]};
+  return {4 * steps / (kTotal / 1s), waits[waits.size() * 99 / 100]};
 }
 
 }  // namespace
 
-TEST_CASE("background work leaves a throttled volume enough bytes for prompt commits") {
-  CHECK(run(125, 0, false).median_commit > 1ms);
+TEST_CASE("on a throttled volume, commits wait less if the bytes of background work are charged") {
   const Outcome outcome = run(125, 0);
-  CHECK(outcome.median_commit < 1ms);
+  CHECK(outcome.p99_commit < run(125, 0, false).p99_commit * 2 / 3);
   CHECK(outcome.job_mib_per_second > 60);
 }
 

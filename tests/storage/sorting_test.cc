@@ -4,6 +4,7 @@
 #include <atomic>
 #include <thread>
 
+#include "storage/space/sort_pace.h"
 #include "tests/seed.h"
 #include "tests/storage/support/interleaved.h"
 #include "tests/storage/support/read_hook.h"
@@ -12,6 +13,8 @@ namespace andyx::storage::test {
 namespace {
 
 using andyx::test::wait_until;
+
+constexpr std::uint64_t kLessThanAStepBytes = SortPace::kMinStepBytes * 3 / 4;
 
 TEST_CASE_FIXTURE(Interleaved, "a sorted log needs one read per extent, and not one per batch") {
   const auto hook = std::make_shared<ReadHook>();
@@ -283,7 +286,7 @@ TEST_CASE_FIXTURE(Interleaved, "erasure removes a sorted batch from its old and 
 TEST_CASE_FIXTURE(Interleaved, "a lasting backlog of sorting is reported until it is sorted") {
   options.sort_patience_ms = 1;
   const auto faults = use_faults();
-  faults->set_free_bytes(options.min_free_bytes + options.generation_bytes + 400'000);
+  faults->set_free_bytes(options.min_free_bytes + options.generation_bytes + kLessThanAStepBytes);
   for (open(); shard->status().unsorted_generations <= 16; open()) {
     REQUIRE_FALSE(shard->status().sorting.is_behind);
     append_rounds(3);
