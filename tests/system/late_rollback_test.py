@@ -50,8 +50,8 @@ def test_an_older_server_changes_no_byte(start_node: Callable[..., Node], releas
 
 def test_an_idle_node_gets_the_format_when_its_upgrade_is_finished(start_node: Callable[..., Node], tmp_path: Path) -> None:
     node = start_node()
+    node.stop()  # A new directory gets the newest format only a moment after the start.
     newest, current = (node.data / "FORMAT").read_text(), node.program
-    node.stop()
     node.data, node.program = tmp_path / "data", released_program("79562cb5", "andyx-server", tmp_path)
     node.start()
     node.stop()
