@@ -83,7 +83,7 @@ static int on_getattr(const char* path, struct stat* status, struct fuse_file_in
 }
 
 static void* on_init(struct fuse_conn_info* connection, struct fuse_config* config) {
-  connection->max_background = 32;  // the queue depth; each request sleeps in a thread of its own
+  connection->max_background = 32;  // the queue depth; each request sleeps in a dedicated thread
   config->attr_timeout = 86400;     // the size never changes
   return NULL;
 }

@@ -64,7 +64,7 @@ class Release(contextlib.ExitStack):
         return self.helm("upgrade", "--install", "andyx", self._chart, *values)
 
     def change(self, values: Values) -> None:
-        """Changes the values for good, where None removes one, and waits for the rollout."""
+        """Changes the values permanently (None removes one), and waits for the rollout."""
         self.values = {path: value for path, value in (self.values | values).items() if value is not None}
         self.apply({})
         self.settle()
