@@ -14,7 +14,7 @@
 namespace andyx::test::fault {
 namespace {
 
-constexpr std::chrono::milliseconds kKafkaSendInterval{20}, kKafkaSlowSendInterval{100};
+constexpr std::chrono::milliseconds kKafkaSendInterval{20};
 constexpr int kKafkaMaxInFlight = 500;
 constexpr int kKafkaPollMs = 50;
 constexpr int kKafkaFlushMs = 60'000;
@@ -213,8 +213,7 @@ void run_kafka_producer(const std::stop_token& stop, Stage& stage,
   std::mt19937_64 random(seed);
   MessageId id{.producer = stage.producers++};
   while (!stop.stop_requested()) {
-    std::this_thread::sleep_for(stage.somebody_is_far_behind() ? kKafkaSlowSendInterval
-                                                               : kKafkaSendInterval);
+    std::this_thread::sleep_for(kKafkaSendInterval * stage.slowdown());
     producer->poll(0);
     if (producer->outq_len() >= kKafkaMaxInFlight) continue;
     const std::string key = "key" + std::to_string(random() % kKafkaKeys);

@@ -4,12 +4,13 @@
 #include <chrono>
 #include <utility>
 
+#include "tests/integration/support/environment.h"
+
 namespace andyx::test::fault {
 namespace {
 
 constexpr std::uint32_t kKeys = 50;
 constexpr std::uint32_t kOpenAgainMs = 100;
-constexpr std::uint32_t kSlower = 5;  // while a subscription is far behind
 
 Outcome outcome_of(const client::SendOutcome& outcome) {
   if (outcome) return Outcome::kCommitted;
@@ -36,8 +37,11 @@ Result<client::Client> Stage::connect(std::uint64_t seed) const {
   return client::Client::connect(std::move(options));
 }
 
-bool Stage::somebody_is_far_behind() const {
-  return std::ranges::any_of(far_behind, [](const auto& behind) { return behind.load(); });
+// Together, the producers send 280 to 380 messages per second. The slower rate must be below that
+// of a consumer that confirms each message, or its backlog would grow for as long as the run lasts.
+std::uint32_t Stage::slowdown() const {
+  if (std::ranges::none_of(far_behind, [](const auto& behind) { return behind.load(); })) return 1;
+  return server_is_sanitized() ? 20 : 5;
 }
 
 ProducerWorker::ProducerWorker(Stage& stage, ProducerPlan plan, std::uint64_t seed)
@@ -59,8 +63,7 @@ void ProducerWorker::run() {
       continue;
     }
     if (session_->in_flight < plan_.max_in_flight) send_one();
-    next +=
-        std::chrono::milliseconds(plan_.every_ms * (stage_.somebody_is_far_behind() ? kSlower : 1));
+    next += std::chrono::milliseconds(plan_.every_ms * stage_.slowdown());
     std::this_thread::sleep_until(next);
   }
   // What is not answered in time is answered when the producer goes.

@@ -59,7 +59,7 @@ struct Stage {
   std::vector<std::atomic<bool>> far_behind;
 
   void committed(std::uint32_t partition, Offset offset);  // any thread
-  bool somebody_is_far_behind() const;
+  std::uint32_t slowdown() const;  // The factor for the time between two messages of a producer.
   Result<client::Client> connect(std::uint64_t seed) const;  // to any of the servers
 };
 
