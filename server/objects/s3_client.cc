@@ -20,6 +20,8 @@ constexpr std::uint64_t kMinBackoffMs = 50, kMinLongBackoffMs = 200, kMaxBackoff
 constexpr std::uint64_t kRetryMarginMs = 3'500;
 // Amazon recommends this for small reads, which normally take tens of milliseconds.
 constexpr std::uint64_t kRepeatReadAfterMs = 2'000;
+// A larger body takes several writes to the socket, so a store can reject it while it is sent.
+constexpr std::uint64_t kMaxSmallBodyBytes = 128 << 10;
 
 TrafficCounter::Operation operation_of(const S3Request& request) {
   if (request.method == "PUT") return &StoreTraffic::put;
@@ -65,6 +67,7 @@ Result<S3Response> S3Client::send(S3Request request,
   const auto operation = operation_of(request);
   const auto retry_until =
       net::steady_now() + std::chrono::milliseconds(stall_ms(request) + kRetryMarginMs);
+  const std::uint32_t max_attempts = location_.max_attempts.value_or(kDefaultAttempts);
   std::uint32_t failures = 0, redirects = 0;
   for (bool renewed = false;;) {
     const auto credentials = credentials_.get();
@@ -85,6 +88,21 @@ Result<S3Response> S3Client::send(S3Request request,
     }
     traffic_.add(operation, {.requests = 1, .errors = 1});
 
+    // MinIO notices a missing bucket only after it has asked for the body. It then resets the
+    // connection, which often discards its response. A read cannot lose that response.
+    if (!response && total_bytes(request.body) > kMaxSmallBodyBytes &&
+        failures + 1 >= max_attempts && net::steady_now() <= retry_until) {
+      const S3Request read{.method = "GET",
+                           .key = request.key,
+                           .headers = digest_headers({}),
+                           .range = ByteRange{0, 1}};
+      auto reason = send_once(read, url, *credentials);
+      const bool has_no_bucket = reason && reason->xml.get("Error.Code", "") == "NoSuchBucket";
+      traffic_.add(&StoreTraffic::get,
+                   {.requests = 1, .errors = !reason || has_no_bucket ? 1U : 0U});
+      if (has_no_bucket) response = std::move(reason);
+    }
+
     const auto [cause, remedy, retry, error_cause] =
         response ? diagnose(*response, response->xml,
                             {location_.region,
@@ -98,7 +116,7 @@ Result<S3Response> S3Client::send(S3Request request,
       continue;
     }
     const bool can_pass = retry == Retry::kAfterBackoff || retry == Retry::kAfterLongBackoff;
-    if (!can_pass || ++failures >= location_.max_attempts.value_or(kDefaultAttempts) ||
+    if (!can_pass || ++failures >= max_attempts ||
         (!location_.max_attempts && net::steady_now() > retry_until)) {
       auto failure = (can_pass ? unavailable : refusal)(
           fmt::format("{} {}{} failed: {}", request.method, url.origin(), url.path, cause), remedy);

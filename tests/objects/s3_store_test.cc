@@ -182,6 +182,19 @@ TEST_CASE_FIXTURE(MockedS3, "transient failures are retried with the whole body"
   CHECK(s3.connections == 2);
 }
 
+TEST_CASE_FIXTURE(MockedS3, "a large write that loses its connection reports a missing bucket") {
+  set("AWS_MAX_ATTEMPTS", "1");
+  const std::string large(130 << 10, 'x');
+  s3.script({MockServer::kDisconnect, error_reply(404, "NoSuchBucket")});
+  check_failure(put(*open_store(config), "a", large), "the bucket does not exist");
+  CHECK(s3.requests().back().starts_with("GET /bucket/p/a "));
+  // If the bucket exists, the result of the read says nothing about the write.
+  for (const std::string& response : {error_reply(404, "NoSuchKey"), reply(200, "x")}) {
+    s3.script({MockServer::kDisconnect, response});
+    check_failure(put(*open_store(config), "a", large), "running and reachable");
+  }
+}
+
 TEST_CASE_FIXTURE(MockedS3, "a failure names its cause, and is never a missing object") {
   std::string nested;
   while (nested.size() < 1'000'000) nested += "<a>";
