@@ -176,22 +176,24 @@ class CompareOrdinary(unittest.TestCase):
 
     def test_the_costs_omit_compiling_and_include_the_writes_after_the_measurement(self) -> None:
         first = ordinary.Sample(100, 50, {"7": 20}, collections.Counter(writes=1000, written_bytes=10**9))
-        last = ordinary.Sample(110, 58, {"7": 22, "8": 1}, collections.Counter(writes=4000, written_bytes=11 * 10**8))
+        last = ordinary.Sample(110, 58, {"7": 22, "8": 1},
+                               collections.Counter(writes=4000, flushes=2000, written_bytes=11 * 10**8))
         found = ordinary.figures({"messages": 100_000, "stored": 180_000}, 1000, first, last, written_bytes=450_000_000)
-        self.assertEqual([found[name] for name in ("cpu_cores", "write_factor", "device_writes_per_s",
+        self.assertEqual([found[name] for name in ("cpu_cores", "write_factor", "device_writes_per_s", "device_flushes_per_s",
                                                    "device_written_mb_per_s", "device_reads_per_s", "replay_mb_per_s")],
-                         [0.5, 2.5, 300, 10, 0, None])
+                         [0.5, 2.5, 300, 200, 10, 0, None])
 
-    def test_a_flush_is_not_a_write_and_old_kernels_have_fewer_counters(self) -> None:
+    def test_flushes_are_not_subtracted_from_writes_and_old_kernels_have_fewer_counters(self) -> None:
         self.assertEqual(disk.parse_traffic("5 0 8 0 70 0 16 0 0 0 0 1 0 2 0 30 0\n"),
-                         {"reads": 5, "read_bytes": 4096, "writes": 40, "written_bytes": 8192, "discarded_bytes": 1024})
+                         {"reads": 5, "read_bytes": 4096, "writes": 70, "flushes": 30, "written_bytes": 8192,
+                          "discarded_bytes": 1024})
         self.assertEqual(disk.parse_traffic("5 0 8 0 70 0 16 0 0 0 0\n")["writes"], 70)
 
     def test_the_table_has_medians_and_shows_a_round_with_a_stall(self) -> None:
         runs = [run("Peer", 10_000.0, workload="steady", p50_ms=8, p99_ms=p99, cpu_cores=cores, device_writes_per_s=40)
                 for p99, cores in ((24, 0.8), (837, 1.0), (28, 0.9))]
         self.assertEqual(report.ordinary_table(report.summarize([*runs, run("Peer", 1.0)])).splitlines()[3:],
-                         ["| steady | Peer | 10 k | 8 | 28 | 0.9 | 2 | 40 | - | - | - | 24, 837, 28 |"])
+                         ["| steady | Peer | 10 k | 8 | 28 | 0.9 | 2 | 40 | - | - | - | - | 24, 837, 28 |"])
 
     def test_the_cloud_disk_says_what_the_machine_lacks(self) -> None:
         for user, lacking in ((1000, "root"), (0, "/dev/fuse")):

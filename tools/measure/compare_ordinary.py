@@ -54,6 +54,7 @@ def figures(report: dict[str, typing.Any], size: int, first: Sample, last: Sampl
     return report | {"cpu_s": cpu_s, "cpu_cores": cpu_s / seconds,
                      "write_factor": written_bytes / (report["stored"] * size),
                      "device_writes_per_s": device["writes"] / seconds, "device_reads_per_s": device["reads"] / seconds,
+                     "device_flushes_per_s": device["flushes"] / seconds,
                      "device_written_mb_per_s": device["written_bytes"] / 1e6 / seconds,
                      "replay_mb_per_s": report["replayed"] * size / 1e6 / seconds if "replayed" in report else None}
 

@@ -16,8 +16,8 @@ COLD_COLUMNS = {"read_factor": "read from disk / payload", "device_mb_per_s": "d
                 "undisturbed_share": "of the undisturbed rate"}
 ORDINARY_COLUMNS = {"messages_per_s": "events/s", "p50_ms": "p50, ms", "p99_ms": "p99, ms", "cpu_cores": "CPU, cores",
                     "write_factor": "device bytes / payload", "device_writes_per_s": "writes/s",
-                    "device_written_mb_per_s": "written, MB/s", "device_reads_per_s": "reads/s",
-                    "replay_mb_per_s": "replay, MB/s"}
+                    "device_flushes_per_s": "flushes/s", "device_written_mb_per_s": "written, MB/s",
+                    "device_reads_per_s": "reads/s", "replay_mb_per_s": "replay, MB/s"}
 PRODUCTION_FIELDS = ("memory_bytes", "warm_up_rates", "steady")
 
 

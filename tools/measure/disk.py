@@ -56,9 +56,13 @@ def _bytes_done(directory):
 
 
 def parse_traffic(statistics: str) -> collections.Counter[str]:
-    """Returns the counters in the `stat` file of a block device. Linux counts a flush as a write, and this does not."""
+    """Returns the counters in the `stat` file of a block device.
+
+    A flush without data also counts as a write. The flushes around a journal's commit block do not, so subtracting
+    all flushes would hide real writes.
+    """
     fields = collections.Counter(dict(enumerate(map(int, statistics.split()))))  # older kernels have fewer
-    return collections.Counter(reads=fields[0], read_bytes=fields[2] * SECTOR_BYTES, writes=fields[4] - fields[15],
+    return collections.Counter(reads=fields[0], read_bytes=fields[2] * SECTOR_BYTES, writes=fields[4], flushes=fields[15],
                                written_bytes=fields[6] * SECTOR_BYTES, discarded_bytes=fields[13] * SECTOR_BYTES)
 
 
