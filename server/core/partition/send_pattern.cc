@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cstdlib>
 #include <utility>
 
 namespace andyx::server {
@@ -17,6 +18,10 @@ constexpr std::uint64_t kJudgedCycleUs = SendPattern::kSyncIntervalUs / 2;
 constexpr std::uint64_t kSilenceMarginUs = 300, kMaxSilenceUs = 1'000, kMaxStreamGapUs = 1'250;
 constexpr int kMaxPatternScore = 8, kLingeringScore = 4, kAttemptScore = 3, kStallPenalty = 2;
 constexpr std::uint64_t kMinAttemptBackoffUs = 1'000'000, kMaxAttemptBackoffUs = 32'000'000;
+constexpr std::int64_t kTellingLatencyChangeUs = 500;
+constexpr int kWaitingScore = 6;
+// The number of bursts between probes doubles while they confirm the verdict.
+constexpr std::uint32_t kMinBurstsPerProbe = 8, kMaxProbeDoublings = 7;
 
 }  // namespace
 
@@ -32,11 +37,15 @@ void SendPattern::received(std::uint64_t messages, std::uint64_t now_us) {
 }
 
 bool SendPattern::is_streaming() const {
-  return linger_score_ >= kLingeringScore || pipeline_score_ > 0;
+  const bool counts_as_waiting = (waiting_score_ >= kWaitingScore) != is_probe_;
+  return (linger_score_ >= kLingeringScore && !counts_as_waiting) || pipeline_score_ > 0;
 }
 
 void SendPattern::start_burst(std::uint64_t now_us) {
   const std::uint64_t period_us = now_us - std::exchange(burst_us_, now_us);
+  const std::uint64_t latency_us = in_flight_ == 0 ? period_us - (now_us - last_response_us_) : 0;
+  if (linger_score_ >= kLingeringScore)
+    judge_waiting(static_cast<std::int64_t>(period_us), static_cast<std::int64_t>(latency_us));
   // The period of a producer that reacts to its responses includes our own delays.
   const bool is_reaction = in_flight_ == 0 && now_us - last_response_us_ < kRequestBurstUs;
   const bool has_lingered =
@@ -44,6 +53,25 @@ void SendPattern::start_burst(std::uint64_t now_us) {
   linger_score_ = std::clamp(linger_score_ + (has_lingered ? 1 : -1), 0, kMaxPatternScore);
   if (in_flight_ > 0 && pipeline_score_ == 0 && now_us >= next_attempt_us_)
     pipeline_score_ = kAttemptScore;
+}
+
+void SendPattern::judge_waiting(std::int64_t period_us, std::int64_t latency_us) {
+  const bool is_comparable = latency_us > 0 && previous_latency_us_ > 0;
+  const std::int64_t period_change_us = period_us - std::exchange(previous_period_us_, period_us);
+  const std::int64_t change_us = latency_us - std::exchange(previous_latency_us_, latency_us);
+  is_probe_ = false;
+  if (!is_comparable) return;
+  if (std::abs(change_us) < kTellingLatencyChangeUs) {
+    is_probe_ = ++constant_bursts_ >= kMinBurstsPerProbe << probes_;
+    if (!is_probe_) return;
+    constant_bursts_ = 0;
+    probes_ = std::min(probes_ + 1, kMaxProbeDoublings);
+    return;
+  }
+  constant_bursts_ = 0;
+  const bool has_followed = std::abs(period_change_us - change_us) < std::abs(change_us) / 2;
+  if (has_followed != (waiting_score_ >= kWaitingScore)) probes_ = 0;
+  waiting_score_ = std::clamp(waiting_score_ + (has_followed ? 1 : -1), 0, kMaxPatternScore);
 }
 
 void SendPattern::responded(std::uint64_t now_us) {

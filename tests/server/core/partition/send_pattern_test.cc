@@ -5,7 +5,10 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <random>
 #include <utility>
+
+#include "tests/seed.h"
 
 namespace andyx::server::send_pattern_test {
 namespace {
@@ -18,6 +21,8 @@ struct Producer {
   int callers = 0;
   std::uint64_t round_trip_us = 100;
   std::uint64_t spacing_us = 20;  // that the client needs to wake each caller
+  std::uint64_t jitter_us = 0;    // each request is up to this much later
+  bool has_neighbor = false;      // another connection streams to the same writer
 };
 
 struct Outcome {
@@ -27,6 +32,9 @@ struct Outcome {
 // Runs one connection against a writer that paces its syncs as ShardWriter does.
 Outcome run(const Producer& producer, std::uint64_t sync_us, bool paces = true) {
   SendPattern pattern;
+  static const std::uint32_t seed = andyx::test::printed_seed();
+  std::mt19937_64 random(seed);
+  const auto jitter_us = [&] { return random() % (producer.jitter_us + 1); };
   std::multimap<std::uint64_t, int> arrivals;
   for (int caller = 0; caller < std::max(producer.callers, 1); ++caller)
     arrivals.emplace(kStartUs + (caller * producer.spacing_us), caller);
@@ -43,15 +51,15 @@ Outcome run(const Producer& producer, std::uint64_t sync_us, bool paces = true) 
         ++delayed;
       else
         is_urgent = true;
-      if (producer.period_us != 0) arrivals.emplace(now_us + producer.period_us, 0);
+      if (producer.period_us != 0) arrivals.emplace(now_us + producer.period_us + jitter_us(), 0);
     }
     for (; syncing > 0 && now_us >= sync_began_us + sync_us; --syncing) {
       pattern.responded(now_us);
       client_busy_us =
           std::max(client_busy_us, now_us + producer.round_trip_us) + producer.spacing_us;
-      if (producer.period_us == 0) arrivals.emplace(client_busy_us, 0);
+      if (producer.period_us == 0) arrivals.emplace(client_busy_us + jitter_us(), 0);
     }
-    if (syncing > 0 || queued == 0) continue;
+    if (now_us < sync_began_us + sync_us || (queued == 0 && !producer.has_neighbor)) continue;
     if (!is_urgent && now_us < sync_began_us + SendPattern::kSyncIntervalUs) continue;
     syncing = std::exchange(queued, 0);
     sync_began_us = now_us;
@@ -99,6 +107,30 @@ TEST_CASE("callers whose client sends some of them only after its linger are not
     }
     CHECK(delayed_cycles <= 6);
   }
+}
+
+TEST_CASE("callers behind their client's linger keep their rate beside another stream") {
+  for (const std::uint64_t linger_us : {2'500, 4'000, 5'000, 10'000})
+    for (const std::uint64_t sync_us : {200, 1'000})
+      for (const std::uint64_t jitter_us : {0, 500}) {
+        INFO("linger " << linger_us << ", sync " << sync_us << ", jitter " << jitter_us);
+        const Producer producer{.messages = 16,
+                                .callers = 1,
+                                .round_trip_us = linger_us,
+                                .jitter_us = jitter_us,
+                                .has_neighbor = true};
+        CHECK(run(producer, sync_us).requests >= 0.98 * run(producer, sync_us, false).requests);
+      }
+}
+
+TEST_CASE("a producer that lingers streams beside another stream, even if its period varies") {
+  for (const std::uint64_t period_us : {5'000, 6'000, 10'000})
+    for (const std::uint64_t jitter_us : {0, 500, 2'000, 5'000}) {
+      INFO("period " << period_us << ", jitter " << jitter_us);
+      const Producer producer{
+          .period_us = period_us, .messages = 6, .jitter_us = jitter_us, .has_neighbor = true};
+      CHECK(run(producer, 300).delayed_share > 0.98);
+    }
 }
 
 TEST_CASE("a caller does not count as lingering because its own syncs are slow") {
