@@ -226,8 +226,8 @@ class CompareChart(unittest.TestCase):
 
 
 class CompareIggy(unittest.TestCase):
-    def test_batches_have_64_kb_or_1_mb_and_no_message_is_too_many(self):
-        for messages, size, each in ((2_000_000, 100, 655), (200_000, 1024, 1024), (2000, 100, 500), (3, 100, 1)):
+    def test_batches_have_1_mb_and_no_message_is_too_many(self):
+        for messages, size, each in ((2_000_000, 100, 10_485), (200_000, 1024, 1024), (2000, 100, 500), (3, 100, 1)):
             found, count = iggy.batches(messages, size, 4)
             self.assertEqual(found, each)
             self.assertLessEqual(4 * found * count, max(messages, 4))

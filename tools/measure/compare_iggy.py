@@ -6,15 +6,13 @@ knows no end by time."""
 import math
 import typing
 
-BATCH_BYTES = 64 * 1024
-LARGE_BATCH_BYTES = 1024 * 1024  # of messages from 1 KB on: it syncs for each batch
+BATCH_BYTES = 1024 * 1024  # It has only one batch in flight, while a producer of Andy X has ten of 64 KiB.
 PACED_BATCHES_PER_S = 250  # of a producer at a fixed rate; it waits for each
 
 
 def batches(messages: int, size_bytes: int, producers: int, rate: int = 0) -> tuple[int, int]:
     """Messages in a batch, and batches of each producer: `messages` in all, or a little fewer."""
-    batch_bytes = BATCH_BYTES if size_bytes < 1000 else LARGE_BATCH_BYTES
-    each = max(min(batch_bytes // size_bytes, messages // producers), 1)
+    each = max(min(BATCH_BYTES // size_bytes, messages // producers), 1)
     if rate:
         each = min(each, math.ceil(rate / producers / PACED_BATCHES_PER_S))
     return each, max(messages // producers // each, 1)

@@ -765,7 +765,7 @@ class Iggy(System):
     window = 0       # as of the batches
     contestants = (Contestant("Apache Iggy", "iggy", "in memory, written from 1,024 messages on (its default)", False,
                               kinds=BULK | {Kind.BURSTS}),
-                   Contestant("Apache Iggy, fsync", "iggy", "partition.enforce_fsync, each request written", True,
+                   Contestant("Apache Iggy, fsync", "iggy", "durability=persisted", True,
                               variant="fsync", kinds=BULK | {Kind.BURSTS}))
     user = "iggy"  # also the password, as iggy-bench has it
 
@@ -787,10 +787,8 @@ class Iggy(System):
         self.in_streams: list[int] = []  # messages
         port = free_port()
         settings = {"TCP_ADDRESS": f"{HOST}:{port}", "HTTP_ENABLED": "false", "QUIC_ENABLED": "false",
-                    "WEBSOCKET_ENABLED": "false", "SYSTEM_PATH": str(directory / "data"),
+                    "WEBSOCKET_ENABLED": "false", "PATH": str(directory / "data"),
                     "ROOT_USERNAME": self.user, "ROOT_PASSWORD": self.user}
-        if contestant.fsync:
-            settings |= {"SYSTEM_PARTITION_ENFORCE_FSYNC": "true", "SYSTEM_PARTITION_MESSAGES_REQUIRED_TO_SAVE": "1"}
         server = Server([self.program("iggy-server")], port, directory,
                         {f"IGGY_{name}": value for name, value in settings.items()})
         try:
@@ -816,7 +814,8 @@ class Iggy(System):
             each, count = 1, messages // producers
         pace = ["--rate-limit", f"{work.rate * work.size}B"] if work.rate else []
         result = self.bench(server, ["--message-size", str(work.size), "--messages-per-batch", str(each),
-                                     "--message-batches", str(count), *pace],
+                                     "--message-batches", str(count), *pace,
+                                     "--durability", "persisted" if contestant.fsync else "replicated"],
                             ["pinned-producer", "--producers", str(producers)])
         # It has made one stream anew for each producer; the server counts the others, too.
         self.in_streams[:producers] = [each * count] * producers
