@@ -26,7 +26,6 @@ from compare_report import KAFKA_REFERENCE
 from compare_tls import Certificates
 from compare_workloads import (
     BULK,
-    GO_CLIENTS,
     KAFKA_ONLY,
     KEYED,
     PARTITIONS,
@@ -119,7 +118,7 @@ class System:
     """What is common to all; a subclass for each."""
 
     key = ""
-    protocol = ""  # what tools/measure/compare_load speaks to it; by default, its key
+    protocol = ""  # what compare_load and compare_clients speak to it; by default, its key
     contestants: tuple[Contestant, ...] = ()
     installable = True
     connections = 1
@@ -222,8 +221,9 @@ class System:
                  "messages": work.messages, "duration": f"{work.seconds:.3f}s"}
         if work.kind == Kind.HTTP:
             flags["http-port"] = server.http_port
+        client = self.protocol or self.key
         return json.loads(run([self.tools.go_program("compare_clients"), *(f"-{key}={value}" for key, value in flags.items()),
-                               f"{self.key}-http" if work.kind == Kind.HTTP else self.key, action]))
+                               f"{client}-http" if work.kind == Kind.HTTP else client, action]))
 
     def go_port(self, server: typing.Any) -> int:
         return server.port
@@ -341,12 +341,13 @@ class AndyX(System):
 
 
 class Baseline(AndyX):
-    """Another build of Andy X, loaded by its own andyx-bench. The Go workloads would need its Go client."""
+    """Another build of Andy X, loaded by its own andyx-bench. The Go workloads use the Go client of this source."""
 
     key = "baseline"
+    protocol = "andyx"
     installable = False
     contestants = tuple(Contestant("Andy X, baseline", "baseline", "as Andy X", True, nodes,
-                                   kinds=NATIVE - GO_CLIENTS - {Kind.BURSTS, Kind.FILL}) for nodes in (1, 3))
+                                   kinds=NATIVE - {Kind.BURSTS}) for nodes in (1, 3))
 
     def find(self) -> str:
         folder = self.tools.programs.get(self.key)
