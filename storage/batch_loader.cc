@@ -31,6 +31,10 @@ bool is_worth_prefetching(std::span<const MergedRead> reads) {
   return reads.size() > 1 || reads.front().size() < kWidenedReadBytes;
 }
 
+std::uint64_t charged_bytes(const MergedRead& merged) {
+  return std::max<std::uint64_t>(merged.size(), ReadPace::kOperationBytes);
+}
+
 // The checksums cover every byte, so the header is as valid as it was when it was written. Rows of
 // format 3 have no checksum for the start of the header.
 bool is_intact(const std::uint8_t* stored, const PlacedBatch& placed) {
@@ -59,13 +63,13 @@ BatchLoader::BatchLoader(Segments& segments, LogId log, std::span<const Place> p
   if (!file_) return;
   reads_ = merge_reads(pieces, kLoadStepBytes);
   direct_ = segments.direct_reader(reads_);
-  window_bytes_ = segments.read_window().limit_bytes(ReadWindow::Duration(steady_us()));
+  paced_bytes_ = segments.read_pace().step_bytes(ReadPace::Duration(steady_us()));
   if (direct_) {  // Direct reads wait for each other.
-    reads_ = merge_reads(pieces, window_bytes_ == 0 ? kMaxMergedReadBytes
-                                                    : std::min(window_bytes_, kMaxMergedReadBytes));
+    reads_ = merge_reads(pieces, paced_bytes_ == 0 ? kMaxMergedReadBytes
+                                                   : std::min(paced_bytes_, kMaxMergedReadBytes));
   }
-  may_prefetch_ = !direct_ && window_bytes_ == 0 && is_worth_prefetching(reads_);
-  if (may_prefetch_) waits_ = blocking_waits();
+  expects_cached_ = !direct_ && paced_bytes_ == 0;
+  if (expects_cached_) waits_ = blocking_waits();
   left_ = reads_;
 }
 
@@ -109,10 +113,10 @@ void BatchLoader::read_next() {
   data_ = nullptr;
   if (left_.empty()) return;
   const MergedRead& merged = left_.front();
-  if (window_bytes_ != 0 && permitted_reads_ == 0) admit_reads();
+  if ((direct_ || paced_bytes_ != 0) && charged_reads_ == 0) await_turn();
+  if (charged_reads_ > 0) --charged_reads_;
   if (direct_) out_.use(direct_->read(merged.begin, merged.size()));
   const bool has_read = direct_ ? !out_.room().empty() : read_cached(merged);
-  if (permit_ && (--permitted_reads_ == 0 || !has_read)) permit_.reset();
   if (!has_read) {
     left_ = {};
     return;
@@ -122,8 +126,8 @@ void BatchLoader::read_next() {
   left_ = left_.subspan(1);
 }
 
-// If the next read needs the disk, waits for room in the window, and starts the reads that fit.
-void BatchLoader::admit_reads() {
+// If the next read needs the disk, waits for the pace, and starts the reads of one step.
+void BatchLoader::await_turn() {
   const MergedRead& next = left_.front();
   if (!direct_) {
     const auto probe = segments_.direct_reader(next.places.front().file);
@@ -131,14 +135,13 @@ void BatchLoader::admit_reads() {
   }
   std::uint64_t bytes = 0;
   for (const MergedRead& merged : direct_ ? left_.first(1) : left_) {
-    const std::uint64_t more = std::max<std::uint64_t>(merged.size(), ReadWindow::kOperationBytes);
-    if (permitted_reads_ > 0 && bytes + more > window_bytes_ / 2) break;
-    bytes += more;
-    ++permitted_reads_;
+    if (charged_reads_ > 0 && bytes + charged_bytes(merged) > paced_bytes_) break;
+    bytes += charged_bytes(merged);
+    ++charged_reads_;
   }
-  permit_ = segments_.read_window().acquire(bytes);
+  segments_.read_pace().await_turn(bytes);
   if (!direct_ && is_worth_prefetching(reads_))
-    segments_.prefetch(log_, *file_, left_.first(permitted_reads_));
+    segments_.prefetch(log_, *file_, left_.first(charged_reads_));
 }
 
 bool BatchLoader::read_cached(const MergedRead& merged) {
@@ -153,17 +156,20 @@ bool BatchLoader::read_cached(const MergedRead& merged) {
   }
   char* const data = reinterpret_cast<char*>(out_.room().data());
   rocksdb::Slice got;
-  const std::int64_t started_us = may_prefetch_ ? steady_us() : 0;
+  const std::int64_t started_us = expects_cached_ ? steady_us() : 0;
   if (!file_->Read(merged.begin, merged.size(), options, &got, data, nullptr).ok() ||
       got.data() != data || got.size() != merged.size())
     return false;
   // Prefetching costs as much as a read from the cache, so it begins only after a miss. A read is
   // also slow if its thread was preempted.
-  if (may_prefetch_ &&
+  if (expects_cached_ &&
       steady_us() - started_us > kCachedReadUs + (std::ssize(got) / kCachedBytesPerUs) &&
       blocking_waits() != waits_) {
-    may_prefetch_ = false;
-    segments_.prefetch(log_, *file_, left_);
+    expects_cached_ = false;
+    std::uint64_t bytes = 0;
+    for (const MergedRead& each : left_) bytes += charged_bytes(each);
+    segments_.read_pace().charge(bytes, ReadPace::Duration(steady_us()));
+    if (is_worth_prefetching(reads_)) segments_.prefetch(log_, *file_, left_);
   }
   return true;
 }

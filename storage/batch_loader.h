@@ -1,6 +1,6 @@
 // Reads batches of one log from one segment with few calls, in steps that fit into the CPU's cache.
 // One pass over each step removes the WAL's headers, verifies the batches and makes runs of them.
-// If they are not cached, the disk gets all requests at once, or as many as the ReadWindow permits.
+// If they are not cached, the disk gets all requests at once, or in the steps of the ReadPace.
 //
 // One thread; blocks on the disk. It must not outlive its arguments.
 #pragma once
@@ -28,7 +28,7 @@ class BatchLoader {
 
  private:
   void read_next();
-  void admit_reads();
+  void await_turn();
   bool read_cached(const MergedRead& merged);
   std::uint8_t* join(const Place& place) const;
 
@@ -39,11 +39,10 @@ class BatchLoader {
   std::shared_ptr<DirectReader> direct_;
   std::vector<MergedRead> reads_;
   std::span<const MergedRead> left_;
-  bool may_prefetch_ = false;
+  bool expects_cached_ = false;  // the reads are not paced, and none has waited for the disk yet
   std::int64_t waits_ = 0;
-  std::uint64_t window_bytes_ = 0;  // 0 if reads are not limited
-  ReadWindow::Permit permit_;
-  std::size_t permitted_reads_ = 0;  // the first ones of left_
+  std::uint64_t paced_bytes_ = 0;  // that may be requested at once; 0 if reads are not paced
+  std::size_t charged_reads_ = 0;  // the first ones of left_
 
   MergedRead step_;               // has no places once all its batches have been passed
   std::uint8_t* data_ = nullptr;  // the bytes of the step; null after a failure

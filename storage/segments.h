@@ -28,7 +28,7 @@
 #include "storage/keys.h"
 #include "storage/paced_table.h"
 #include "storage/read_plan.h"
-#include "storage/read_window.h"
+#include "storage/read_pace.h"
 #include "storage/wal_syncer.h"
 
 namespace andyx::storage {
@@ -52,7 +52,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   };
   Tail tail() const;
   WalSyncer& syncer() { return syncer_; }  // of that file
-  ReadWindow& read_window() { return read_window_; }
+  ReadPace& read_pace() { return read_pace_; }
   // Large records may go past the page cache (cache_bypass.h). Before RocksDB is opened.
   void allow_direct_io() { direct_io_ = true; }
   // Tables are written within the budget for background work. Before RocksDB is opened.
@@ -168,7 +168,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   std::function<void(const std::string& why)> on_disappeared_;
   std::atomic<FileNumber> open_from_{0};
   WalSyncer syncer_;
-  ReadWindow read_window_;
+  ReadPace read_pace_;
   bool direct_io_ = false;
   std::shared_ptr<const TablePace> table_pace_;
   mutable std::mutex mutex_;

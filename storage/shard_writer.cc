@@ -43,6 +43,10 @@ bool has_metadata(const QueuedGroup& queued) {
   return std::ranges::count(queued.group.puts, Table::kMeta, &StatePut::table) > 0;
 }
 
+ReadPace::Duration due_time(const QueuedGroup& queued) {
+  return ReadPace::Duration(queued.submitted_us + queued.paced_us);
+}
+
 }  // namespace
 
 ShardWriter::ShardWriter(DataDirectory& directory, Database& database, LogTable& table,
@@ -265,6 +269,7 @@ void ShardWriter::write_round(std::vector<QueuedGroup>& groups) {
   const bool syncs_later = may_sync_later(groups);
   const bool overlaps = syncs_later && charged_bytes >= kOverlapBytes;
   if (!overlaps && !wait_for_sync()) return answer(false, groups);
+  if (!groups.empty()) database_.segments().read_pace().begin_commit(due_time(groups.front()));
   table_.skip_dropped(groups);
   batch_.clear();
   const std::uint64_t bytes = put_groups(groups);
@@ -407,8 +412,10 @@ void ShardWriter::conclude(const Status& committed, const std::vector<QueuedGrou
                            std::uint64_t bytes) {
   if (committed) {
     counters_.written_bytes += bytes;
-    database_.segments().read_window().count_commit(ReadWindow::Duration(counters_.last_sync_us),
-                                                    bytes, ReadWindow::Duration(steady_us()));
+    if (!groups.empty()) {
+      const ReadPace::Duration now(steady_us());
+      database_.segments().read_pace().count_commit(now - due_time(groups.front()), bytes, now);
+    }
     table_.publish_appends(groups);
   }
   answer(committed.has_value(), groups);
