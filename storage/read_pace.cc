@@ -12,9 +12,9 @@ constexpr std::chrono::milliseconds kReadSample{100};
 constexpr std::chrono::seconds kCommitsStopped{1};
 // A step has the bytes of this time, and readers that are late can make up for this much.
 constexpr std::chrono::milliseconds kReadStep{2}, kReadBurst{5};
-// Commits are slow above this multiple of their usual wait. The margin covers scheduling noise.
+// Commits are slow if they exceed both this multiple of their usual wait and this duration.
 constexpr double kSlowForReadsFactor = 2;
-constexpr std::chrono::milliseconds kSlowForReadsMargin{1};
+constexpr std::chrono::milliseconds kHarmlessWait{5};
 // Beside reads, only such commits lower the usual wait. It would otherwise drift to the shortest.
 constexpr double kClearlyFaster = 1.5;
 constexpr double kSampleWeight = 0.1;
@@ -41,7 +41,7 @@ void ReadPace::count_commit(Duration waited, std::uint64_t bytes, Duration now) 
 }
 
 ReadPace::Seconds ReadPace::slow_wait() const {
-  return (usual_wait_ * kSlowForReadsFactor) + kSlowForReadsMargin;
+  return std::max<Seconds>(usual_wait_ * kSlowForReadsFactor, kHarmlessWait);
 }
 
 // Consumers must be able to catch up with producers that use the whole disk.
