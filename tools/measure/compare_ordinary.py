@@ -19,6 +19,7 @@ from servers import TICKS_PER_S, Measured
 LEAD_IN_SECONDS = 8   # at most, of each load before it is measured
 WARM_UP_SECONDS = 10  # at most, for a new server; times the system's warm-up factor
 REST_SECONDS = 2      # without disk traffic, after which the background work counts as finished
+SCRUBBER_BYTES_PER_S = 4_000_000  # at most; an idle node of Andy X reads a little to verify its data
 
 
 def lead_in_s(work: Work) -> float:
@@ -112,6 +113,6 @@ class Ordinary:
             before = disk.traffic(self.directories)
             time.sleep(REST_SECONDS)
             since = disk.traffic(self.directories) - before
-            if since["read_bytes"] + since["written_bytes"] <= disk.AT_REST_BYTES:
+            if since["written_bytes"] <= disk.AT_REST_BYTES and since["read_bytes"] <= SCRUBBER_BYTES_PER_S * REST_SECONDS:
                 return True
         return False
