@@ -27,8 +27,8 @@
 #include "storage/direct_reader.h"
 #include "storage/keys.h"
 #include "storage/paced_table.h"
-#include "storage/read_plan.h"
 #include "storage/read_pace.h"
+#include "storage/read_plan.h"
 #include "storage/wal_syncer.h"
 
 namespace andyx::storage {
