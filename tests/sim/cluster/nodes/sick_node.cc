@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 
+#include "server/broker/loop/log_ids.h"
 #include "server/broker/loop/node.h"
 #include "tests/sim/cluster/native/clients.h"
 #include "tests/sim/cluster/nodes/drills.h"
@@ -155,7 +156,18 @@ std::string filter_traffic(Rng& rng, Machine& victim, std::uint16_t raft_port,
   return text;
 }
 
-std::string slow_down_node(Rng& rng, const Machine& victim) {
+// A disk without a watched replica, such as a drained one, would delay no write.
+Disk& find_watched_disk(const Fault& fault, const Machine& victim) {
+  const auto topic = fault.cluster.image()->topic_named(kWatchedTopic).value();
+  for (const server::PartitionRecord& record : topic->partitions()) {
+    if (server::holds(record.replicas, victim.id()))
+      return victim.disk().holder_of(server::data_log(record.partition_id));
+  }
+  return victim.disk();
+}
+
+std::string slow_down_node(const Fault& fault, const Machine& victim) {
+  Rng& rng = fault.rng;
   switch (rng.below(3)) {
     case 0:
       set_scheduling_delays(1, rng.between(300 * kMs, 500 * kMs), victim.process());
@@ -164,8 +176,9 @@ std::string slow_down_node(Rng& rng, const Machine& victim) {
       network::set_delay(victim.host(), network::kEveryHost, rng.between(200 * kMs, 600 * kMs));
       return "a slow network";
     default:
-      victim.disk().slow_down(rng.between(600 * kMs, 3 * kSecond));
-      return "a slow disk";
+      Disk& disk = find_watched_disk(fault, victim);
+      disk.slow_down(rng.between(600 * kMs, 3 * kSecond));
+      return "the slow disk " + disk.directory();
   }
 }
 
@@ -174,6 +187,7 @@ void cure(const Machine& victim) {
   network::set_delay(victim.host(), network::kEveryHost, 0);
   set_scheduling_delays(0, 0);
   victim.disk().heal();
+  for (const auto& disk : victim.disk().additional()) disk->heal();
 }
 
 // Each outage may pause the writes, until the node has proved to be unstable.
@@ -210,7 +224,7 @@ bool make_node_sick(const Fault& fault) {
   const bool is_filtered = !fault.rng.one_in(3), is_slow = !is_filtered || fault.rng.one_in(4);
   std::vector<std::string> ailments;
   if (is_filtered) ailments.push_back(filter_traffic(fault.rng, victim, raft_port, hosts));
-  if (is_slow && victim.node() != nullptr) ailments.push_back(slow_down_node(fault.rng, victim));
+  if (is_slow && victim.node() != nullptr) ailments.push_back(slow_down_node(fault, victim));
   milestone("{}: node {}{}: {}", fault.name, victim.id(),
             &victim == fault.cluster.controller() ? " (the controller)" : "",
             fmt::to_string(fmt::join(ailments, ", ")));
