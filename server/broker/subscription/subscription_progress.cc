@@ -51,7 +51,11 @@ void Subscription::check_progress(Offset oldest_before, std::uint32_t failures_b
                                      partition_.reader().waits_for_healing() ||
                                      (state.code.starts_with("rate_") && !was_delivered) ||
                                      (state.code.starts_with("awaiting_") && !state.healthy);
-  const bool is_running = core_.awaits_running_job(oldest_before) &&
+  // A running job is no excuse for one that keeps failing. Each attempt can be long, and some job
+  // of a busy queue is always running.
+  constexpr std::uint32_t kMaxExcusedFailures = 2;
+  const bool is_running = failures_before <= kMaxExcusedFailures &&
+                          core_.awaits_running_job(oldest_before) &&
                           core_.run_at({.from = oldest_before}).failures == failures_before;
   if (core_.oldest_unanswered() != oldest_before || is_reported_elsewhere || is_running) {
     expect_wait(ack_timeout_ms_);

@@ -43,6 +43,7 @@ bool stall_consumer(const Fault& fault);
 bool fill_queue(const Fault& fault);  // It requires a limit of two due jobs.
 // Checks the opposite: a job that runs for minutes within its lock is not a problem.
 bool run_long_job(const Fault& fault);
+bool fail_long_job(const Fault& fault);
 bool stall_repair(const Fault& fault);
 bool stall_move(const Fault& fault);
 

@@ -703,6 +703,7 @@ std::span<const FaultKind> fault_kinds() {
       {"stalled-consumer", stall_consumer, kAlone, 0, 1},
       {"full-queue", fill_queue, kAlone, 0, 1},
       {"long-job", run_long_job, kAlone, 0, 1},
+      {"failing-job", fail_long_job, kAlone, 0, 1},
       {"stalled-repair", stall_repair, kAlone, 0, 1, 3},
       {"stalled-move", stall_move, kAlone, 0, 1, 3},
       {"shrink", operate<&Operator::shrink_to_one_node>, kFinal, 100, 1, 1, true},

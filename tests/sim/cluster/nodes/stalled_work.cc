@@ -111,6 +111,30 @@ bool run_long_job(const Fault& fault) {
   return true;
 }
 
+// Each attempt is long enough to look like a healthy long job.
+bool fail_long_job(const Fault& fault) {
+  StalledTopic topic(fault, 0);
+  fault.cluster.await("problem-remains",
+                      [&] { return topic.has("consumer_stalled") ? "an earlier stall" : ""; });
+  std::stop_source shutdown;
+  const auto run = [&](const client::Job& job, const std::stop_token&) {
+    if (!eventually(20 * kSecond, [&] { return topic.has("consumer_stalled"); })) {
+      if (job.delivery_count == 8) violation("silent-stall", "a long job keeps failing");
+      return client::Outcome::retry("it fails", 100);
+    }
+    if (job.delivery_count <= 3) violation("false-stall", "a job that is retried is a problem");
+    shutdown.request_stop();
+    return client::Outcome::done();
+  };
+  native::must("work",
+               topic.client.work(
+                   {.topic = StalledTopic::kName, .subscription = "failing", .max_deliveries = 10},
+                   shutdown.get_token(), run));
+  fault.admin.delete_topic(StalledTopic::kName);
+  fault.clients.set_idle(false);
+  return true;
+}
+
 bool stall_repair(const Fault& fault) {
   StalledTopic topic(fault, 2);
   Machine& corrupt = fault.cluster.machine(topic.partition.replicas.at(0));
