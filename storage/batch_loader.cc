@@ -54,10 +54,11 @@ bool is_intact(const std::uint8_t* stored, const PlacedBatch& placed) {
 }  // namespace
 
 BatchLoader::BatchLoader(Segments& segments, LogId log, std::span<const Place> pieces,
-                         batch::RunWriter& out)
+                         batch::RunWriter& out, ReadPace::Duration* throttled)
     : segments_(segments),
       log_(log),
       out_(out),
+      throttled_(throttled),
       file_(pieces.front().file == 0 ? nullptr
                                      : segments.reader(pieces.front().file).value_or(nullptr)) {
   if (!file_) return;
@@ -100,6 +101,10 @@ std::size_t BatchLoader::load(std::span<const PlacedBatch> batches, Offset next,
   return added;
 }
 
+bool BatchLoader::should_yield() const {
+  return throttled_ != nullptr && *throttled_ >= ReadPace::kMaxWait && charged_reads_ == 0;
+}
+
 // Returns the bytes of a batch of the step, after removing any headers of the WAL from them.
 std::uint8_t* BatchLoader::join(const Place& place) const {
   const std::uint64_t begin = begin_of(place);
@@ -139,7 +144,10 @@ void BatchLoader::await_turn() {
     bytes += charged_bytes(merged);
     ++charged_reads_;
   }
-  segments_.read_pace().await_turn(bytes);
+  if (throttled_ != nullptr)
+    *throttled_ += segments_.read_pace().await_turn(bytes);
+  else
+    segments_.read_pace().charge(bytes, ReadPace::Duration(steady_us()));
   if (!direct_ && is_worth_prefetching(reads_))
     segments_.prefetch(log_, *file_, left_.first(charged_reads_));
 }

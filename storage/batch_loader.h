@@ -17,14 +17,18 @@ namespace andyx::storage {
 
 class BatchLoader {
  public:
-  // `pieces` cover the batches, as in BatchCursor.
-  BatchLoader(Segments& segments, LogId log, std::span<const Place> pieces, batch::RunWriter& out);
+  // `pieces` cover the batches, as in BatchCursor. It waits for the ReadPace only if `throttled` is
+  // not null, and adds the time to it.
+  BatchLoader(Segments& segments, LogId log, std::span<const Place> pieces, batch::RunWriter& out,
+              ReadPace::Duration* throttled);
 
   // Adds the first of `batches` to `out`, up to the end of a step, and returns how many. It stops
   // before a batch that it cannot read, that is not intact, or that does not begin at the next
   // offset. After returning 0, it expects the caller to examine that batch with Segments::read(),
   // and to omit it from the next call.
   std::size_t load(std::span<const PlacedBatch> batches, Offset next, bool may_begin_below);
+  // Returns whether the read has waited long enough, and has used all that it has waited for.
+  bool should_yield() const;
 
  private:
   void read_next();
@@ -35,6 +39,7 @@ class BatchLoader {
   Segments& segments_;
   const LogId log_;
   batch::RunWriter& out_;
+  ReadPace::Duration* const throttled_;
   const std::shared_ptr<rocksdb::FSRandomAccessFile> file_;
   std::shared_ptr<DirectReader> direct_;
   std::vector<MergedRead> reads_;

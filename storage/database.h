@@ -89,9 +89,10 @@ class Database {
   // them. It stops before a batch with which `out` would exceed `max_bytes`, unless `out` is empty,
   // and before a later first batch that begins below `next`. Each batch is checked (checksum,
   // contiguity) before. Returns kCorrupt when it reaches one that is corrupt or missing; `damage`
-  // then has the offsets that this costs.
+  // then has the offsets that this costs. If `throttled` is not null, it waits for the ReadPace,
+  // adds the time to it, and stops early once that has reached ReadPace::kMaxWait.
   Status read_run(LogId log, const Run& run, Offset& next, std::size_t max_bytes,
-                  batch::RunWriter& out, Damage& damage);
+                  batch::RunWriter& out, Damage& damage, ReadPace::Duration* throttled = nullptr);
   // Works like read_run(), but calls `visit` with each batch until it returns false. Batches are
   // read together, up to `read_ahead_bytes`.
   using BatchVisit = std::function<bool(const BatchKey& key, const SharedBytes& batch)>;

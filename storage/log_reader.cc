@@ -174,7 +174,8 @@ Result<batch::Runs> LogReader::read_once(LogId log, Offset from, std::size_t max
     if (const auto lost = table_.next_lost(log, from)) run.end = std::min(run.end, lost->from);
     if (run.end <= from) break;
     Database::Damage damage;
-    const Status read = database_.read_run(log, run, from, max_bytes, writer, damage);
+    const Status read = database_.read_run(log, run, from, max_bytes, writer, damage,
+                                           throttled_ ? &*throttled_ : nullptr);
     if (first_run_end == 0 && from > first) first_run_end = from;
     if (!read) {
       if (!note_damage(log, version, run, damage)) return std::unexpected(read.error());
@@ -182,7 +183,7 @@ Result<batch::Runs> LogReader::read_once(LogId log, Offset from, std::size_t max
       ANDYX_TRY(visit_whole(log, version, run, damage.to, 0,
                             [](const BatchKey&, const SharedBytes&) { return false; }));
     }
-    if (from < run_end) break;
+    if (from < run_end || throttled_ >= ReadPace::kMaxWait) break;
   }
   if (where->is_growing) followed_bytes_ += writer.stored_bytes();
   batch::Runs out = writer.take();

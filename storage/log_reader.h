@@ -32,6 +32,8 @@ class LogReader {
 
   Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes,
                            batch::Form form = batch::Form::kStored);
+  // Makes read() wait for the ReadPace, which can shorten its result.
+  void throttle() { throttled_.emplace(); }
   // Returns how much read() has taken from logs that are still being written.
   std::uint64_t followed_bytes() const { return followed_bytes_; }
 
@@ -64,6 +66,7 @@ class LogReader {
   Database& database_;
   LogTable& table_;
   std::uint64_t followed_bytes_ = 0;
+  std::optional<ReadPace::Duration> throttled_;  // the time for which read() has waited
 };
 
 }  // namespace andyx::storage

@@ -30,8 +30,10 @@ constexpr double kOverdueFactor = 1.25, kOverdueRateShare = 0.25;
 void ReadPace::count_commit(Duration waited, std::uint64_t bytes, Duration now) {
   const std::scoped_lock lock(mutex_);
   running_since_ = Duration::max();
-  if (now - waited - last_commit_.exchange(now) > kCommitsStopped)
+  if (now - waited - last_commit_.exchange(now) > kCommitsStopped) {
     sample_ = {.began = now - waited};
+    rate_ = kUnlimitedRate;
+  }
   sample_.waited += waited;
   sample_.written_bytes += bytes;
   ++sample_.commits;
@@ -88,9 +90,15 @@ ReadPace::Duration ReadPace::charge(std::uint64_t bytes, Duration now) {
   return std::max(start - now, Duration(0));
 }
 
-void ReadPace::await_turn(std::uint64_t bytes) {
-  const std::scoped_lock turn(turn_mutex_);
-  std::this_thread::sleep_for(charge(bytes, Duration(steady_us())));
+ReadPace::Duration ReadPace::await_turn(std::uint64_t bytes) {
+  const Duration began(steady_us());
+  const std::unique_lock turn(turn_mutex_, kMaxQueueWait);
+  const Duration now(steady_us());
+  const Duration delay = charge(bytes, now);
+  std::this_thread::sleep_for(delay);
+  const Duration waited = now - began + delay;
+  if (step_bytes(now) != 0) total_wait_us_ += waited.count();
+  return waited;
 }
 
 }  // namespace andyx::storage

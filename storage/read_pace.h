@@ -2,7 +2,9 @@
 // A replay otherwise fills the queue of a throttled volume, or that of the processor, and each
 // commit waits behind it. A rate just below the limit leaves those queues empty.
 //
-// There is no limit while commits are as fast as usual, or a second after the last one.
+// There is no limit while commits are as fast as usual, or a second after the last one. All reads
+// count, but only those of consumers wait. Commits or a recovery can depend on the others, or they
+// have a budget of their own.
 //
 // Any thread. Times are monotonic.
 #pragma once
@@ -23,7 +25,10 @@ class ReadPace {
   static constexpr std::uint64_t kMinStepBytes = 256 << 10;
   // A volume limits its operations too, so a shorter read counts as this much.
   static constexpr std::uint64_t kOperationBytes = 32 << 10;
-  static constexpr Duration kMaxWait = std::chrono::milliseconds(100);
+  // A read returns what it has once it has waited for kMaxWait, and its last turn adds at most
+  // both of these. It thus frees its thread long before the disk would count as stalled.
+  static constexpr Duration kMaxWait = std::chrono::milliseconds(100),
+                            kMaxQueueWait = std::chrono::milliseconds(400);
 
   // Notes that a commit has begun, for which a client has been waiting since `due`.
   void begin_commit(Duration due) { running_since_ = due; }
@@ -34,8 +39,10 @@ class ReadPace {
   // Counts reads from the disk, and returns how long they must wait before they start.
   Duration charge(std::uint64_t bytes, Duration now);
   // Does the same with the steady clock, and waits. Callers take turns, so that each one is charged
-  // at the rate that is current when it starts.
-  void await_turn(std::uint64_t bytes);
+  // at the rate that is current when it starts. Returns the time for which it has waited.
+  Duration await_turn(std::uint64_t bytes);
+  // Returns the sum of those times.
+  Duration total_wait() const { return Duration(total_wait_us_); }
 
  private:
   using Seconds = std::chrono::duration<double>;
@@ -51,8 +58,9 @@ class ReadPace {
 
   std::atomic<double> rate_{kUnlimitedRate};
   std::atomic<Duration> last_commit_, running_since_{Duration::max()};
+  std::atomic<Duration::rep> total_wait_us_ = 0;
 
-  std::mutex turn_mutex_;  // held while a reader waits
+  std::timed_mutex turn_mutex_;  // held while a reader waits
   std::mutex mutex_;
   Sample sample_;
   Seconds usual_wait_{};   // of a commit; 0 if it is unknown

@@ -26,10 +26,11 @@ class RocksdbShard final : public StorageShard {
 
   Status submit(WriteGroup group, WriteObserver& observer) override;
   Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes) override {
-    return read_for_client(log, from, max_bytes, batch::Form::kStored);
+    return read_for_client(log, from, max_bytes, batch::Form::kStored, Throttle::kNo);
   }
-  Result<batch::Runs> read_packed(LogId log, Offset from, std::size_t max_bytes) override {
-    return read_for_client(log, from, max_bytes, batch::Form::kPacked);
+  Result<batch::Runs> read_for_consumer(LogId log, Offset from, std::size_t max_bytes,
+                                        batch::Form form) override {
+    return read_for_client(log, from, max_bytes, form, Throttle::kYes);
   }
   Result<batch::Runs> read_in_background(LogId log, Offset from, std::size_t max_bytes) override;
   Result<std::vector<SharedBytes>> read_lost(LogId log, Offset from,
@@ -64,8 +65,9 @@ class RocksdbShard final : public StorageShard {
   Status close() override;
 
  private:
+  enum class Throttle : std::uint8_t { kNo, kYes };
   Result<batch::Runs> read_for_client(LogId log, Offset from, std::size_t max_bytes,
-                                      batch::Form form);
+                                      batch::Form form, Throttle throttle);
   // Held by every call that touches RocksDB, so that close() waits for them.
   Result<std::shared_lock<std::shared_mutex>> use() const;
   Result<std::shared_lock<std::shared_mutex>> use_to_read() const;
@@ -115,11 +117,12 @@ Status RocksdbShard::submit(WriteGroup group, WriteObserver& observer) {
 }
 
 Result<batch::Runs> RocksdbShard::read_for_client(LogId log, Offset from, std::size_t max_bytes,
-                                                  batch::Form form) {
+                                                  batch::Form form, Throttle throttle) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
   const HangWatch::Scope watched(core_->guard().reads());
   LogReader reader(core_->database(), core_->table());
+  if (throttle == Throttle::kYes) reader.throttle();
   auto batches = reader.read(log, from, max_bytes, form);
   if (reader.followed_bytes() != 0) core_->database().segments().followed(reader.followed_bytes());
   return batches;
@@ -307,6 +310,8 @@ ShardStatus RocksdbShard::status() const {
       .generation = core_->table().open_generation(),
       .written_bytes = counters.written_bytes,
       .reads = reads_.load(std::memory_order_relaxed),
+      .read_throttle_us =
+          static_cast<std::uint64_t>(core_->database().segments().read_pace().total_wait().count()),
       .copied_bytes = counters.copied_bytes,
       .sorted_bytes = core_->sorter().sorted_bytes(),
       .sort_errors = core_->sorter().errors(),

@@ -19,7 +19,8 @@ class Database::RunReader {
 
   // With `after_step`, it continues beyond `max_bytes`, one batch at a time.
   RunReader(Database& database, LogId log, const Run& run, Offset& next, std::size_t max_bytes,
-            batch::RunWriter& out, Damage& damage, AfterStep after_step = nullptr)
+            batch::RunWriter& out, Damage& damage, ReadPace::Duration* throttled,
+            AfterStep after_step = nullptr)
       : database_(database),
         log_(log),
         run_(run),
@@ -29,6 +30,7 @@ class Database::RunReader {
         continues_earlier_(out.stored_bytes() > 0),
         out_(out),
         damage_(damage),
+        throttled_(throttled),
         after_step_(std::move(after_step)) {}
 
   Status read() {
@@ -66,7 +68,7 @@ class Database::RunReader {
       std::span<const PlacedBatch> batches = cursor.batches();
       is_stopped_ = !after_step_ && !may_begin_below() && batches.front().place.size > room_;
       if (is_stopped_) break;
-      BatchLoader loader(*database_.segments_, log_, cursor.pieces(), out_);
+      BatchLoader loader(*database_.segments_, log_, cursor.pieces(), out_, throttled_);
       while (!is_stopped_ && !batches.empty()) {
         const std::size_t before = out_.stored_bytes();
         std::size_t added = loader.load(batches, next_, may_begin_below());
@@ -78,7 +80,7 @@ class Database::RunReader {
         next_ = batches[added - 1].last + 1;
         batches = batches.subspan(added);
         room_ -= std::min(room_, out_.stored_bytes() - before);
-        is_stopped_ = after_step_ ? !after_step_() : room_ == 0;
+        is_stopped_ = after_step_ ? !after_step_() : room_ == 0 || loader.should_yield();
       }
     }
     return {};
@@ -139,13 +141,14 @@ class Database::RunReader {
   const bool continues_earlier_;  // `out_` had batches of another run
   batch::RunWriter& out_;
   Damage& damage_;
+  ReadPace::Duration* const throttled_;
   const AfterStep after_step_;
   bool is_stopped_ = false;
 };
 
 Status Database::read_run(LogId log, const Run& run, Offset& next, std::size_t max_bytes,
-                          batch::RunWriter& out, Damage& damage) {
-  return RunReader(*this, log, run, next, max_bytes, out, damage).read();
+                          batch::RunWriter& out, Damage& damage, ReadPace::Duration* throttled) {
+  return RunReader(*this, log, run, next, max_bytes, out, damage, throttled).read();
 }
 
 Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t read_ahead_bytes,
@@ -157,7 +160,8 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
       return visit({run.generation, log, batch::end_offset_of(stored) - 1}, stored);
     });
   };
-  return RunReader(*this, log, run, from, read_ahead_bytes, out, damage, visit_step).read();
+  return RunReader(*this, log, run, from, read_ahead_bytes, out, damage, nullptr, visit_step)
+      .read();
 }
 
 }  // namespace andyx::storage

@@ -156,10 +156,11 @@ struct ShardStatus {
   bool fsync = true;
   std::uint32_t generation = 0;
   std::uint32_t unflushed_generations = 0;
-  std::uint64_t written_bytes = 0;  // of batches, since open
-  std::uint64_t reads = 0;          // calls that looked for data or state, since open
-  std::uint64_t copied_bytes = 0;   // moved out of mostly dead generations, since open
-  std::uint64_t sorted_bytes = 0;   // rewritten in the order of their logs, since open
+  std::uint64_t written_bytes = 0;     // of batches, since open
+  std::uint64_t reads = 0;             // calls that looked for data or state, since open
+  std::uint64_t read_throttle_us = 0;  // the sum of the waits in read_for_consumer(), since open
+  std::uint64_t copied_bytes = 0;      // moved out of mostly dead generations, since open
+  std::uint64_t sorted_bytes = 0;      // rewritten in the order of their logs, since open
   std::uint64_t sort_errors = 0;
   std::uint64_t disk_bytes = 0;
   std::uint64_t free_bytes = 0;
@@ -199,8 +200,10 @@ class StorageShard {
   // never returned: it is lost from then on. kOffsetOutOfRange (before start or after end). While
   // batches are moved it may give fewer, or kOverloaded. Blocks on the disk: not on a loop.
   virtual Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes) = 0;
-  // Does the same in batch::Form::kPacked.
-  virtual Result<batch::Runs> read_packed(LogId log, Offset from, std::size_t max_bytes) {
+  // Works like read(), but is throttled while it slows commits down, and can then return less. It
+  // may ignore batch::Form::kPacked.
+  virtual Result<batch::Runs> read_for_consumer(LogId log, Offset from, std::size_t max_bytes,
+                                                batch::Form /*form*/) {
     return read(log, from, max_bytes);
   }
   // Works like read(), for work that no client waits for. It is no reason to cache later writes.

@@ -202,6 +202,9 @@ void write_node(MetricText& text, const Node& node) {
   text.family("andyx_storage_sorted_bytes", kCounter,
               "Bytes of record batches that were written again to sort them by partition.");
   text.add(number(storage.sorted_bytes));
+  text.family("andyx_storage_read_throttle_seconds", kCounter,
+              "Time for which reads of consumers were throttled because they slowed commits down.");
+  text.add(number(storage.read_throttle_us) / 1e6);
   text.family("andyx_storage_sort_errors", kCounter,
               "Number of failed attempts to sort. After three, those generations stay unsorted.");
   text.add(number(storage.sort_errors));

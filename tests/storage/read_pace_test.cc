@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <thread>
@@ -103,6 +104,14 @@ void slow_down(ReadPace& pace, Duration end) {
   pace.count_commit(100ms, 100, end + 100ms);
 }
 
+// Sets a low limit that outlasts a slow test.
+void limit_for_an_hour(ReadPace& pace) {
+  const Duration now(steady_us());
+  slow_down(pace, now - 100ms);
+  pace.count_commit(1h, 100, now + 1h);
+  REQUIRE(pace.step_bytes(now) == kStepBytes);
+}
+
 }  // namespace
 
 TEST_CASE_FIXTURE(Replay, "a replay gets most of a throttled volume, and commits stay short") {
@@ -154,12 +163,36 @@ TEST_CASE("the writes that a stall has held back do not lift the limit on reads"
   CHECK(pace.charge(1, 1h + 200ms) > 20ms);
 }
 
+TEST_CASE("occasional commits do not keep the limit of an earlier replay") {
+  ReadPace pace;
+  slow_down(pace, 1h);
+  REQUIRE(pace.step_bytes(1h + 200ms) == kStepBytes);
+  pace.count_commit(1ms, 100, 1h + 2s);
+  CHECK(pace.step_bytes(1h + 2s) == 0);
+}
+
+TEST_CASE("a reader does not wait for the turns of all earlier ones") {
+  constexpr int kReaders = 64;
+  ReadPace pace;
+  limit_for_an_hour(pace);
+  pace.charge(1ULL << 40, Duration(steady_us()));
+  std::vector<Duration> waits(kReaders);
+  {
+    std::vector<std::jthread> readers;
+    readers.reserve(kReaders);
+    for (Duration& waited : waits)
+      readers.emplace_back([&] { waited = pace.await_turn(1ULL << 40); });
+  }
+  CHECK(std::ranges::min(waits) >= ReadPace::kMaxWait);
+  CHECK(std::ranges::max(waits) < kReaders * ReadPace::kMaxWait * 3 / 4);
+  CHECK(pace.total_wait() == std::ranges::fold_left(waits, Duration(), std::plus()));
+}
+
 TEST_CASE("concurrent readers share the rate, and a large read delays the next one only briefly") {
   constexpr int kReaders = 4;
   ReadPace pace;
+  limit_for_an_hour(pace);
   const Duration began(steady_us());
-  slow_down(pace, began - 100ms);
-  pace.count_commit(1ms, 100, began + 1h);  // so that the limit outlasts a slow test
   pace.charge(1ULL << 40, began);
   CHECK(pace.charge(1, began) == ReadPace::kMaxWait);
   {
@@ -169,7 +202,7 @@ TEST_CASE("concurrent readers share the rate, and a large read delays the next o
   CHECK(Duration(steady_us()) - began > ReadPace::kMaxWait + ((kReaders - 1) * 25ms));
 }
 
-TEST_CASE("a limited replay gets every batch, and prefetches only as far as one step reaches") {
+TEST_CASE("limited reads get every batch, and prefetch only as far as one step reaches") {
   const test::TempDir on_disk;
   if (!suits_direct_io(on_disk.path())) {
     andyx::test::skip_case("the temporary directory is on neither ext4 nor XFS");
@@ -194,10 +227,8 @@ TEST_CASE("a limited replay gets every batch, and prefetches only as far as one 
                                         .segment_kept = [] {}})
                             .value();
   Segments& segments = database->segments();
-  const Duration now(steady_us());
-  slow_down(segments.read_pace(), now - 100ms);
-  segments.read_pace().count_commit(1ms, 100, now + 1h);  // so that the limit outlasts a slow test
-  REQUIRE(segments.read_pace().step_bytes(now) == kStepBytes);
+  ReadPace& pace = segments.read_pace();
+  limit_for_an_hour(pace);
   const RunRow row = database->runs_of(generation).value().at(7);
   for (const auto& [file, bytes] : segments.kept()) segments.forget_cached(file);
 
@@ -212,7 +243,22 @@ TEST_CASE("a limited replay gets every batch, and prefetches only as far as one 
   batch::RunWriter out(batch::Form::kStored);
   Offset next = 0;
   Database::Damage damage;
-  REQUIRE(database->read_run(row.log, row.run, next, 1 << 20, out, damage));
+  pace.charge(1ULL << 40, Duration(steady_us()));
+  SUBCASE("a consumer waits, and gets one step once it has waited long enough") {
+    Duration throttled{};
+    REQUIRE(database->read_run(row.log, row.run, next, 1 << 20, out, damage, &throttled));
+    CHECK(throttled >= ReadPace::kMaxWait);
+    CHECK(pace.total_wait() == throttled);
+    CHECK(next == test::Interleaved::kPerBatch * kStepBytes / ReadPace::kOperationBytes);
+    while (next < store.end) {
+      throttled = {};
+      REQUIRE(database->read_run(row.log, row.run, next, 1 << 20, out, damage, &throttled));
+    }
+  }
+  SUBCASE("other readers do not wait") {
+    REQUIRE(database->read_run(row.log, row.run, next, 1 << 20, out, damage));
+    CHECK(pace.total_wait() == Duration(0));
+  }
   CHECK(next == store.end);
   CHECK(out.take().size() == store.end / test::Interleaved::kPerBatch);
   CHECK(most_requests == kStepBytes / ReadPace::kOperationBytes);

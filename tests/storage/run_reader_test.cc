@@ -84,7 +84,8 @@ struct MixedLogs : Interleaved {
       for (const SharedBytes& piece : std::move(runs).pieces()) all += text_of(piece);
       return all;
     };
-    const batch::Runs runs = shard->read_packed(kLog, from, max_bytes).value();
+    const batch::Runs runs =
+        shard->read_for_consumer(kLog, from, max_bytes, batch::Form::kPacked).value();
     CHECK(runs.stored_bytes() == stored.size());
     CHECK(runs.records() == runs.size() * kPerBatch);
     CHECK((joined(runs) == packed));
@@ -121,7 +122,8 @@ TEST_CASE_FIXTURE(MixedLogs, "a packed read ends before a corrupt batch, and con
   while (!wal.contains(payload_at(kLog, corrupt * kPerBatch, 0))) ++corrupt;
   flip_in("/db", kLog, corrupt * kPerBatch);
   check_read(0, 8 << 20, corrupt);
-  const auto failed = shard->read_packed(kLog, corrupt * kPerBatch, 8 << 20);
+  const auto failed =
+      shard->read_for_consumer(kLog, corrupt * kPerBatch, 8 << 20, batch::Form::kPacked);
   REQUIRE_FALSE(failed);
   CHECK(failed.error().code == ErrorCode::kCorrupt);
   CHECK(failed.error().go_on_at == (corrupt + 1) * kPerBatch);

@@ -83,7 +83,7 @@ EMBEDDED_CLIENT = re.compile(r'\b(InnerClient|Caller|client::(Client|Admin|Produ
 
 # The server reads logs only through LogSource. A shard is recognized by its name, or by a declaration in the file.
 LOG_SOURCE = "server/broker/source/log_source.h"
-LOG_READS = "read|read_in_background|find_time|producer_times|find_size|bytes_from|bytes_below"
+LOG_READS = "read|read_for_consumer|read_in_background|find_time|producer_times|find_size|bytes_from|bytes_below"
 SHARD_DECLARATION = re.compile(r"\bStorageShard[>&*]+ (\w+)|\bauto[&*] (\w+) = [^;,]*\bshard;")
 
 # A new feature owns its state. Lower this number when a member leaves, and never raise it.

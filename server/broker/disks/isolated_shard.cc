@@ -280,8 +280,9 @@ Result<batch::Runs> IsolatedShard::read(LogId log, Offset from, std::size_t max_
   return read_log(&StorageShard::read, log, from, max_bytes);
 }
 
-Result<batch::Runs> IsolatedShard::read_packed(LogId log, Offset from, std::size_t max_bytes) {
-  return read_log(&StorageShard::read_packed, log, from, max_bytes);
+Result<batch::Runs> IsolatedShard::read_for_consumer(LogId log, Offset from, std::size_t max_bytes,
+                                                     batch::Form form) {
+  return read_log(&StorageShard::read_for_consumer, log, from, max_bytes, form);
 }
 
 Result<batch::Runs> IsolatedShard::read_in_background(LogId log, Offset from,

@@ -41,7 +41,8 @@ class IsolatedShard final : public storage::StorageShard {
 
   Status submit(storage::WriteGroup group, storage::WriteObserver& observer) override;
   Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes) override;
-  Result<batch::Runs> read_packed(LogId log, Offset from, std::size_t max_bytes) override;
+  Result<batch::Runs> read_for_consumer(LogId log, Offset from, std::size_t max_bytes,
+                                        batch::Form form) override;
   Result<batch::Runs> read_in_background(LogId log, Offset from, std::size_t max_bytes) override;
   Result<std::vector<SharedBytes>> read_lost(LogId log, Offset from,
                                              std::size_t max_bytes) override;

@@ -56,8 +56,10 @@ class RoutingShard final : public storage::StorageShard {
   Result<batch::Runs> read(LogId log, Offset from, std::size_t max_bytes) override {
     return on_disk_of(log, Intent::kRead, &StorageShard::read, log, from, max_bytes);
   }
-  Result<batch::Runs> read_packed(LogId log, Offset from, std::size_t max_bytes) override {
-    return on_disk_of(log, Intent::kRead, &StorageShard::read_packed, log, from, max_bytes);
+  Result<batch::Runs> read_for_consumer(LogId log, Offset from, std::size_t max_bytes,
+                                        batch::Form form) override {
+    return on_disk_of(log, Intent::kRead, &StorageShard::read_for_consumer, log, from, max_bytes,
+                      form);
   }
   Result<batch::Runs> read_in_background(LogId log, Offset from, std::size_t max_bytes) override {
     return on_disk_of(log, Intent::kRead, &StorageShard::read_in_background, log, from, max_bytes);
@@ -198,9 +200,10 @@ class RoutingShard final : public storage::StorageShard {
     for (DiskIndex disk = 1; disk < states.size(); ++disk) {
       const Sum& one = states[disk].status;
       for (const auto field :
-           {&Sum::written_bytes, &Sum::reads, &Sum::copied_bytes, &Sum::sorted_bytes,
-            &Sum::sort_errors, &Sum::disk_bytes, &Sum::syncs, &Sum::paced_syncs, &Sum::queued_bytes,
-            &Sum::lost_changes, &Sum::mended_files, &Sum::index_reads, &Sum::index_cache_bytes})
+           {&Sum::written_bytes, &Sum::reads, &Sum::read_throttle_us, &Sum::copied_bytes,
+            &Sum::sorted_bytes, &Sum::sort_errors, &Sum::disk_bytes, &Sum::syncs, &Sum::paced_syncs,
+            &Sum::queued_bytes, &Sum::lost_changes, &Sum::mended_files, &Sum::index_reads,
+            &Sum::index_cache_bytes})
         sum.*field += one.*field;
       if (states[disk].is_offline()) continue;
       if (!set_->disks()[disk].is_draining && sum.error != ErrorCode::kDiskFull)

@@ -62,8 +62,8 @@ SharedBytes PartitionLog::remembered(Offset offset) {
 }
 
 void PartitionLog::read_ahead(Offset from, std::size_t max_bytes, Done<batch::Runs> done) {
-  if (!reader_.is_only_on_disk(from, LogView::kCommitted)) return done({});
-  reader_.read_ahead().read(from, max_bytes, LogView::kCommitted, {},
+  if (!reader_.is_only_on_disk(from, LogView::kReplicated)) return done({});
+  reader_.read_ahead().read(from, max_bytes, LogView::kReplicated, {},
                             [done = std::move(done)](Result<LogRun> run) mutable {
                               done(run ? std::move(run->batches) : batch::Runs());
                             });

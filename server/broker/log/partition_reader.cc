@@ -366,9 +366,11 @@ Result<LogRun> PartitionReader::read_run(LogRead& read) const {
   // Without the division, most of a well compressed read would be dropped and read again.
   const std::size_t stored_bytes = std::max<std::size_t>(read.max_bytes / read.expansion, 1);
   const bool may_pack = read.view == LogView::kFetched || read.view == LogView::kStable;
+  const batch::Form form = may_pack ? batch::Form::kPacked : batch::Form::kStored;
   auto batches = !read.cached.empty() ? batch::Runs(read.cached)
-                 : may_pack           ? read.source->read_packed(read.offset, stored_bytes)
-                                      : read.source->read(read.offset, stored_bytes);
+                 : read.view == LogView::kReplicated
+                     ? read.source->read(read.offset, stored_bytes)
+                     : read.source->read_for_consumer(read.offset, stored_bytes, form);
   if (!batches) return std::unexpected(std::move(batches.error()));
   LogRun run{.batches = std::move(*batches)};
   if (includes_unstable(read.view)) return run;

@@ -30,15 +30,16 @@ class CoreLoop;
 class PartitionReader;
 
 enum class LogView : std::uint8_t {
-  kCommitted,  // batches as they are stored, below the committed offset
-  kFetched,    // the same for Kafka's Fetch, so runs can be packed
-  kStable,     // like kFetched, below the stable offset, with the aborted transactions
-  kVisible,    // batches as they are stored, below the stable offset, with gaps for aborted ones
-  kNative,     // version 1 batches and gaps, below the stable offset
+  kCommitted,   // batches as they are stored, below the committed offset
+  kReplicated,  // the same for a replica, whose catch-up is not throttled like a replay
+  kFetched,     // the same for Kafka's Fetch, so runs can be packed
+  kStable,      // like kFetched, below the stable offset, with the aborted transactions
+  kVisible,     // batches as they are stored, below the stable offset, with gaps for aborted ones
+  kNative,      // version 1 batches and gaps, below the stable offset
 };
 
 inline bool includes_unstable(LogView view) {
-  return view == LogView::kCommitted || view == LogView::kFetched;
+  return view == LogView::kCommitted || view == LogView::kReplicated || view == LogView::kFetched;
 }
 
 // Consecutive batches of a log.

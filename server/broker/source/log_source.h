@@ -59,9 +59,10 @@ class LogSource {
     return remote_.holds(from) ? remote_.read(from, max_bytes)
                                : shard_->read(log_, from, max_bytes);
   }
-  Result<batch::Runs> read_packed(Offset from, std::size_t max_bytes) const {
+  Result<batch::Runs> read_for_consumer(Offset from, std::size_t max_bytes,
+                                        batch::Form form) const {
     return remote_.holds(from) ? remote_.read(from, max_bytes)
-                               : shard_->read_packed(log_, from, max_bytes);
+                               : shard_->read_for_consumer(log_, from, max_bytes, form);
   }
   // Reads only from the shard.
   Result<batch::Runs> read_in_background(Offset from, std::size_t max_bytes) const {

@@ -47,6 +47,12 @@ class MeteredShard final : public testing::ForwardingShard {
     return batches;
   }
 
+  Result<batch::Runs> read_for_consumer(storage::LogId log, Offset from, std::size_t max_bytes,
+                                        batch::Form /*form*/) override {
+    ++consumer_reads;
+    return read(log, from, max_bytes);
+  }
+
   Result<std::vector<storage::TimedStretch>> producer_times(storage::LogId log, Offset from,
                                                             Offset to) override {
     ++listings;
@@ -66,7 +72,7 @@ class MeteredShard final : public testing::ForwardingShard {
 
   std::size_t batch_bytes = 0;
   Offset lost_offset = kNoOffset;
-  std::atomic<std::size_t> read_batches = 0, listings = 0;
+  std::atomic<std::size_t> read_batches = 0, consumer_reads = 0, listings = 0;
 
  private:
   storage::StorageShard& disk() const override { return *inner_; }
@@ -229,6 +235,21 @@ TEST_CASE_FIXTURE(ColdBacklog, "read-ahead grows to several MiB, and reads every
   CHECK(ahead_bytes <= 2 * kMaxAheadBytes);
   CHECK(shard.read_batches.load() == MeteredShard::kBatches);
   CHECK(harness.loop().node().memory.used_bytes(MemoryKind::kReads) == 0);
+}
+
+TEST_CASE_FIXTURE(ColdBacklog,
+                  "the reads of a consumer can be throttled, but not those of a replica") {
+  std::promise<Result<LogRun>> pulled;
+  harness.run([&] {
+    harness.partition().reader().read_ahead().read(
+        0, limits::kMiB, LogView::kReplicated, {},
+        [&](Result<LogRun> run) { pulled.set_value(std::move(run)); });
+  });
+  REQUIRE_FALSE(pulled.get_future().get().value().batches.empty());
+  await_reads();
+  CHECK(shard.consumer_reads.load() == 0);
+  fetch(0);
+  CHECK(shard.consumer_reads.load() > 0);
 }
 
 TEST_CASE_FIXTURE(ColdBacklog, "nothing is read ahead while memory is short") {

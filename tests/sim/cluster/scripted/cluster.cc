@@ -28,8 +28,9 @@ class RocksDbOnVirtualTime final : public ForwardingShard, private storage::Writ
                       [&observer, results = written.get()] { observer.on_written(results); });
     return {};
   }
-  Result<batch::Runs> read_packed(storage::LogId log, Offset from, std::size_t max_bytes) override {
-    return shard_->read_packed(log, from, max_bytes);
+  Result<batch::Runs> read_for_consumer(storage::LogId log, Offset from, std::size_t max_bytes,
+                                        batch::Form form) override {
+    return shard_->read_for_consumer(log, from, max_bytes, form);
   }
 
  private:
