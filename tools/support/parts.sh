@@ -127,13 +127,23 @@ fault_test() {
   sed -n 's/^injected /         &/p' "$logs/$1.log"
 }
 
-# These runs have a fixed load and deadlines, so nothing else may run. A hung disk takes two minutes.
+# fault_run RUN SEED [NAME]: these runs have a fixed load and deadlines, so nothing else may run. A hung disk takes two
+# minutes.
+fault_run() {
+  local options
+  case $1 in
+    faults) options=(--faults 8 --minutes 8 --kafka --keys --kinds -hung-disk) ;;
+    secure-faults) options=(--faults 8 --minutes 8 --secure --transactions --kinds -hung-disk) ;;
+    store-faults) options=(--faults 5 --minutes 5 --store postgresql --kinds "$store_faults,kill-controller") ;;
+  esac
+  fault_test "${3:-$1}" "${options[@]}" --seed "$2"
+}
+
 part_faults() {
   local store workload
-  fault_test faults --faults 8 --minutes 8 --kafka --keys --kinds -hung-disk
-  # With the same seed, this run would inject the same faults.
-  fault_test secure-faults --faults 8 --minutes 8 --secure --transactions --kinds -hung-disk --seed "$(first_seed 1)"
-  fault_test store-faults --faults 5 --minutes 5 --store postgresql --kinds "$store_faults,kill-controller"
+  fault_run faults "$(first_seed)"
+  fault_run secure-faults "$(first_seed 1)" # With the same seed, this run would inject the same faults.
+  fault_run store-faults "$(first_seed)"
   $nightly || return 0
   fault_test faults-native --faults 60
   for workload in kafka transactions keys; do fault_test "faults-$workload" --faults 60 "--$workload"; done
