@@ -224,7 +224,7 @@ class CompareChart(unittest.TestCase):
         text = chart.table(report.summarize(runs))
         self.assertIn("| Bulk publishing | messages/s | 300 | Apache Kafka | 100 | 3.00 × |", text)
         self.assertIn("| Ordinary load, p99 | ms | 10 | Apache Kafka | 20 | 2.00 × |", text)
-        self.assertIn("| Bulk publishing, against Iggy | messages/s | - | Apache Iggy, fsync | - | - |", text)
+        self.assertIn("| Bulk consuming | messages/s | - | Apache Kafka | - | - |", text)
 
     def test_only_the_workloads_without_writeback_are_shortened(self) -> None:
         works = workloads.select(["one-at-a-time", "consume-100", "steady"], 1, 30, None, 100)

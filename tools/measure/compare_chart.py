@@ -6,14 +6,14 @@ from compare_report import KAFKA_REFERENCE, REFERENCE, shown
 from compare_workloads import Kind, Work
 from reporting import markdown, short
 
-KAFKA, IGGY = "Apache Kafka", "Apache Iggy, fsync"
+KAFKA = "Apache Kafka"
 RATE = "messages_per_s"
 UNITS = {RATE: "messages/s", "p99_ms": "ms", "cpu_cores": "cores", "write_factor": "bytes per payload byte"}
 MEMORY_SHARE = 1 / 3  # of the machine's memory, at most, for a backlog that is then read from the page cache
 SHORT_SECONDS = 10  # at most, for the workloads that write too little to cause writeback or sorting
 # The options that --chart stands for. A measurement is as long as Linux keeps a dirty page by default.
 OPTIONS = {"workloads": ["one-at-a-time", "consume-100", "consume-wide", "publish-steady", "steady"],
-           "contestants": ["andyx", "andyx-kafka", "kafka", "iggy-fsync"],
+           "contestants": ["andyx", "andyx-kafka", "kafka"],
            "nodes": ["1"], "disks": ["local", "cloud"], "seconds": 30, "warm_up": 5, "repeat": 5}
 
 
@@ -37,9 +37,6 @@ BARS = (
     *(Bar(f"Ordinary load{where}, {what}", workload, field=field)
       for where, workload in (("", "steady"), (" on a cloud disk", "steady-cloud"))
       for what, field in (("p99", "p99_ms"), ("CPU", "cpu_cores"), ("disk writes", "write_factor"))),
-    Bar("Bulk publishing, against Iggy", "publish-100", REFERENCE, IGGY),
-    Bar("Bulk consuming, against Iggy", "consume-100", REFERENCE, IGGY),
-    Bar("One message at a time, against Iggy", "one-at-a-time", REFERENCE, IGGY),
 )
 
 
