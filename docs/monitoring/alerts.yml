@@ -4,14 +4,14 @@ groups:
   - name: andyx
     rules:
       - alert: AndyXError
-        expr: max by (code) (andyx_problems{job="andyx", severity="error", alias=""}) > 0
+        expr: max by (code) (andyx_problems{job="andyx", severity="error"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The cluster reports the error {{ $labels.code }}"
           action: "Run andyx-cli problems, which prints the cause and the remedy."
       - alert: AndyXWarning
-        expr: max by (code) (andyx_problems{job="andyx", severity="warning", alias=""}) > 0
+        expr: max by (code) (andyx_problems{job="andyx", severity="warning"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
