@@ -30,7 +30,7 @@ inline const CLI::Option* find_option(const CommandPath& path, const std::string
   return nullptr;
 }
 
-// Returns the command with this name or alias, or null.
+// Returns the command with this name, or null.
 inline const CLI::App* command_named(const CLI::App& app, const std::string& name) {
   for (const CLI::App* command : app.get_subcommands({})) {
     if (!command->get_name().empty() && command->check_name(name)) return command;

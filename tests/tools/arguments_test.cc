@@ -116,8 +116,8 @@ TEST_CASE("produce under a name and for later; an instance needs a name") {
 }
 
 TEST_CASE("read and consume: positions, also those that start with a minus") {
-  const auto read = command<cli::Read>({"read", "t", "--partition", "2", "--since", "-1h",
-                                        "--count", "7", "--follow", "--print", "key-value"});
+  const auto read = command<cli::Read>({"read", "t", "--partition", "2", "--from", "-1h", "--count",
+                                        "7", "--follow", "--print", "key-value"});
   CHECK(read.partition == 2u);
   CHECK(read.since.has_value());
   CHECK(read.count == 7u);
@@ -223,9 +223,9 @@ TEST_CASE("wrong usage is status 1, help and version are status 0") {
   CHECK(wrong_usage({"produce", "t", "--key-separator", ""}));
   CHECK(wrong_usage({"produce", "t", "--header", "novalue"}));
   CHECK(wrong_usage({"produce", "t", "--acks", "all"}));
-  CHECK(wrong_usage({"read", "t", "--offset", "-1"}));
-  CHECK(wrong_usage({"read", "t", "--offset", "1", "--since", "-1h"}));
-  CHECK(wrong_usage({"read", "t", "--since", "yesterday"}));
+  CHECK(wrong_usage({"read", "t", "--from", "offset:-1"}));
+  CHECK(wrong_usage({"read", "t", "--last", "1", "--from", "-1h"}));
+  CHECK(wrong_usage({"read", "t", "--from", "yesterday"}));
   CHECK(wrong_usage({"consume", "t"}));
   CHECK(wrong_usage({"consume", "t", "--subscription", "s", "--from", "offset:x"}));
   CHECK(wrong_usage({"subscription", "reset", "t", "s"}));
@@ -264,8 +264,8 @@ TEST_CASE("a mistyped command or option is named, with the nearest one that ther
         "unknown option '--partition': did you mean '--partitions'?");
   CHECK(complaint({"topic", "list", "--ouput=json"}) ==
         "unknown option '--ouput': did you mean '--output'?");
-  CHECK(complaint({"retention", "set", "t", "--sotf", "1h"}) ==
-        "unknown option '--sotf': did you mean '--soft'?");
+  CHECK(complaint({"retention", "set", "t", "--retention-sotf", "1h"}) ==
+        "unknown option '--retention-sotf': did you mean '--retention-soft'?");
   CHECK(complaint({"xylophone"}) == "unknown command 'xylophone'");
   CHECK(complaint({"topic", "list", "-x"}) == "unknown option '-x'");
 }
@@ -274,13 +274,12 @@ TEST_CASE("a command that is missing is asked for; other mistakes keep their own
   CHECK(complaint({"producer"}) == "a command is missing after 'producer': create, list, delete");
   CHECK(complaint({"topic", "create"}) == "TOPIC is required");
   CHECK(complaint({"topic", "create", "topics", "extra"}).contains("extra"));
-  CHECK(complaint({"read", "t", "--since", "-1x"}).contains("-1x"));
+  CHECK(complaint({"read", "t", "--from", "-1x"}).contains("-1x"));
   CHECK(complaint({"read", "t", "--header"}).contains("--header"));
 }
 
-TEST_CASE("ls is list, help is a command, and common options have a letter") {
-  command<cli::TopicList>({"topic", "ls"});
-  CHECK(command<cli::ScopeList>({"product", "ls", "shop"}).parent == "shop");
+TEST_CASE("help is a command, and common options have a letter") {
+  CHECK(command<cli::ScopeList>({"product", "list", "shop"}).parent == "shop");
   CHECK(command<cli::TopicCreate>({"topic", "create", "t", "-p", "4"}).spec.partitions == 4);
   CHECK(command<cli::TopicAlter>({"topic", "alter", "t", "-p4"}).partitions == 4);
   CHECK(command<cli::SubscriptionReset>(
@@ -411,13 +410,15 @@ TEST_CASE("settings: several --set, values with '=', and empty ones") {
 }
 
 TEST_CASE("retention: what is not given is not set, and something has to be") {
-  const auto set = command<cli::RetentionSet>({"retention", "set", "t/p", "--soft", "5m"});
+  const auto set =
+      command<cli::RetentionSet>({"retention", "set", "t/p", "--retention-soft", "5m"});
   CHECK(set.path == "t/p");
   CHECK(set.policy == client::RetentionPolicy{.soft_ms = 300'000});
-  CHECK(command<cli::RetentionSet>({"retention", "set", "t", "--hard", "7d", "--size", "1GiB"})
+  CHECK(command<cli::RetentionSet>(
+            {"retention", "set", "t", "--retention", "7d", "--retention-size", "1GiB"})
             .policy == client::RetentionPolicy{-1, 604'800'000, 1 << 30});
   CHECK(wrong_usage({"retention", "set", "t"}));
-  CHECK(wrong_usage({"retention", "set", "t", "--soft", "5x"}));
+  CHECK(wrong_usage({"retention", "set", "t", "--retention-soft", "5x"}));
 }
 
 TEST_CASE("cluster: nodes are ids from 1 on, and what is not given is the cautious choice") {
@@ -522,8 +523,9 @@ TEST_CASE("topic create rejects a retention that is probably a mistake") {
 }
 
 TEST_CASE("a retention command needs either a path or --cluster") {
-  CHECK(command<cli::RetentionSet>({"retention", "set", "--cluster", "--hard", "7d"}).path == "*");
-  CHECK(wrong_usage({"retention", "set", "--hard", "7d"}));
+  CHECK(command<cli::RetentionSet>({"retention", "set", "--cluster", "--retention", "7d"}).path ==
+        "*");
+  CHECK(wrong_usage({"retention", "set", "--retention", "7d"}));
   CHECK(wrong_usage({"retention", "delete", "shop", "--cluster"}));
 }
 

@@ -148,7 +148,7 @@ TEST_CASE("every global option of andyx-cli is taken after every command") {
     }
   });
   CHECK(CLI::detail::join(hidden, ", ") ==
-        "schema delete --version, schema describe --version, transaction abort --namespace, "
+        "transaction abort --namespace, "
         "transaction describe --namespace, transaction list --namespace");
 }
 
@@ -156,7 +156,8 @@ TEST_CASE("--version never replaces a command") {
   CHECK(parse_line("--version").out.starts_with("andyx-cli "));
   CHECK(parse_line("--version topic delete t").status == tools::kWrongUsage);
   CHECK(parse_line("schema create s -f s.avsc --version 1").status == tools::kWrongUsage);
-  CHECK(parse_line("schema delete s --version 1").arguments);
+  CHECK(parse_line("schema delete s --version 1").status == tools::kWrongUsage);
+  CHECK(parse_line("schema delete s --schema-version 1").arguments);
   CHECK(value_of_line<Produce>("produce t -- --version").text == "--version");
   with_argv("produce t --version", [](int argc, const char* const* argv) {
     CHECK(std::get<tools::ExitStatus>(bench::parse_options(argc, argv)) == tools::kWrongUsage);
@@ -194,16 +195,13 @@ TEST_CASE("an argument that has no effect causes a warning, and the command stil
             .change.key_ordered == false);
 }
 
-TEST_CASE("--from is the starting point of every command") {
+TEST_CASE("--from is the starting point of read") {
   CHECK(value_of_line<Read>("read t --from offset:7").offset == 7);
-  CHECK(value_of_line<Read>("read t --from 2024-03-01").since ==
-        value_of_line<Read>("read t --since 2024-03-01").since);
+  CHECK(value_of_line<Read>("read t --from 2024-03-01").since == 1'709'251'200'000'000);
   CHECK(value_of_line<Read>("read t --from latest").last == 0);
   const auto all = value_of_line<Read>("read t --from earliest");
   CHECK_FALSE((all.offset || all.since || all.last));
-  CHECK(value_of_line<SubscriptionReset>("subscription reset t s --from offset:7").to->value == 7);
-  for (const std::string other : {"--offset 1", "--since 1h", "--last 1"})
-    CHECK(parse_line("read t --from earliest " + other).status == tools::kWrongUsage);
+  CHECK(parse_line("read t --from earliest --last 1").status == tools::kWrongUsage);
 }
 
 TEST_CASE("retention limits have the same names and require a unit in every command") {
@@ -212,33 +210,8 @@ TEST_CASE("retention limits have the same names and require a unit in every comm
   CHECK(value_of_line<TopicCreate>("topic create" + limits).retention == policy);
   CHECK(value_of_line<TopicAlter>("topic alter" + limits).retention == policy);
   CHECK(value_of_line<RetentionSet>("retention set" + limits).policy == policy);
-  CHECK(value_of_line<RetentionSet>("retention set t --hard 2000 --soft 1000 --size 3000").policy ==
-        policy);
   for (const std::string command : {"topic create", "topic alter", "retention set"})
     CHECK(parse_line(command + " t --retention 7").err.contains("needs a unit"));
-  CHECK(parse_line("retention set t --hard 1h --retention 2h").status == tools::kWrongUsage);
-}
-
-TEST_CASE("the help shows one name, and the released ones still work") {
-  struct Renamed {
-    std::string command, current, released;
-  };
-  for (const Renamed& each : std::vector<Renamed>{{"read", "--from", "--since"},
-                                                  {"read", "--from", "--offset"},
-                                                  {"retention set", "--retention", "--hard"},
-                                                  {"retention", "describe", "show"},
-                                                  {"token", "delete", "revoke"},
-                                                  {"profile", "create", "add"}}) {
-    CAPTURE(each.released);
-    const std::string help = parse_line("help " + each.command).out;
-    CHECK(help.contains("  " + each.current + ' '));
-    CHECK_FALSE(help.contains(each.released));
-    const std::string value = each.released.starts_with("--offset") ? " 1"
-                              : each.released.starts_with('-')      ? " 1h"
-                                                                    : "";
-    CHECK(parse_line(each.command + ' ' + each.released + value + " --help").status ==
-          tools::kDone);
-  }
 }
 
 TEST_CASE("a name from Kafka's tools, rpk or another command leads to ours") {
@@ -265,11 +238,19 @@ TEST_CASE("a name from Kafka's tools, rpk or another command leads to ours") {
            {"schema create s --schema f", "'--file'"},
            {"subject list", "'andyx-cli schema'"},
            {"schema settings --level FULL", "'--set compatibility=LEVEL'"},
-           {"schema delete s --version latest", "andyx-cli schema versions"},
-           {"schema describe s --version latest", "omit this option"},
+           {"schema delete s --schema-version latest", "andyx-cli schema versions"},
+           {"schema describe s --schema-version latest", "omit this option"},
            {"group reset g --shift-by -5", "'--to offset:N'"},
-           {"read t --offset start",
-            "--offset: 'start' is not a number: did you mean '--from earliest'"},
+           {"read t --offset 5", "'--from offset:N'"},
+           {"read t --since 1h", "'--from TIME'"},
+           {"retention set t --hard 1h", "'--retention'"},
+           {"retention set t --soft 1h", "'--retention-soft'"},
+           {"retention set t --size 1GB", "'--retention-size'"},
+           {"retention show t", "'describe'"},
+           {"profile add p", "'create'"},
+           {"token revoke k", "'delete'"},
+           {"topic ls", "'list'"},
+           {"subscription reset t s --from earliest", "'--to'"},
            {"read t -o start", "'--from earliest'"},
            {"read t -o end", "'--from latest'"},
            {"cluster disk list", "'andyx-cli node status'"},

@@ -152,8 +152,7 @@ void add_acl_commands(CLI::App& app, Chosen& chosen) {
       *options);
   add_call(parent, "list", "List the ACLs of a namespace", chosen,
            [options](Session& session) { return list_acls(session, *options); })
-      .alias("ls")
-      ->add_option("USER", options->user, "List only the ACLs for this user and for *")
+      .add_option("USER", options->user, "List only the ACLs for this user and for *")
       ->type_name("");
   add_acl_options(
       add_call(parent, "delete", "Delete the ACLs that the same options would create", chosen,

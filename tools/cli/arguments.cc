@@ -345,7 +345,7 @@ void add_subscription_commands(CLI::App& app, Values& values) {
                   values.chosen, reset);
   add_topic_name(reset_app, reset.topic);
   add_subscription_name(reset_app, reset.subscription);
-  add_parsed(reset_app, "--to,--from", reset.to, &tools::parse_start, kStartType,
+  add_parsed(reset_app, "--to", reset.to, &tools::parse_start, kStartType,
              "Position of the next message to deliver")
       ->required();
   add_number<std::uint32_t>(reset_app, "-p,--partition", reset.partition, "P",

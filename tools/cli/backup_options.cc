@@ -61,7 +61,7 @@ void add_backup_commands(CLI::App& app, Chosen& chosen) {
       app, "backup", "Take, list and verify backups in the object store, and restore topics");
   add_backup_create(group, chosen);
   add_backup_verify(group, chosen);
-  add_call(group, "list", "List the backups, the oldest first", chosen, list_backups).alias("ls");
+  add_call(group, "list", "List the backups, the oldest first", chosen, list_backups);
   add_call(group, "status", "Show the age of the last backup, the pending bytes and any problem",
            chosen, show_backup_status);
   add_topic_restore(group, chosen);

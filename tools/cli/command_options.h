@@ -26,7 +26,6 @@ template <typename Value>
 CLI::App& add_command(CLI::App& parent, const std::string& name, const std::string& what,
                       Chosen& chosen, Value& value) {
   CLI::App* app = parent.add_subcommand(name, what);
-  if (name == "list") app->alias("ls");
   app->callback([&chosen, &value] { chosen = value; });
   return *app;
 }

@@ -6,15 +6,11 @@ namespace andyx::cli {
 namespace {
 
 // Options of groups within the command are the command's own.
-void add_long_options(const CLI::App& app, Aliases aliases, std::vector<std::string>& names) {
-  for (const CLI::Option* option : app.get_options()) {
-    for (const std::string& name : option->get_lnames()) {
-      const bool is_in_help = !option->get_group().empty() && name == option->get_single_name();
-      if (is_in_help || aliases == Aliases::kIncluded) names.push_back("--" + name);
-    }
-  }
+void add_long_options(const CLI::App& app, std::vector<std::string>& names) {
+  for (const CLI::Option* option : app.get_options())
+    for (const std::string& name : option->get_lnames()) names.push_back("--" + name);
   for (const CLI::App* group : app.get_subcommands({}))
-    if (group->get_name().empty()) add_long_options(*group, aliases, names);
+    if (group->get_name().empty()) add_long_options(*group, names);
 }
 
 // -1h is a time, not an option.
@@ -67,9 +63,9 @@ std::vector<const CLI::App*> commands_of(const CLI::App& app) {
   return app.get_subcommands([](const CLI::App* command) { return !command->get_name().empty(); });
 }
 
-std::vector<std::string> long_options_at(const CommandPlace& place, Aliases aliases) {
+std::vector<std::string> long_options_at(const CommandPlace& place) {
   std::vector<std::string> names;
-  for (const CLI::App* app : place.path) add_long_options(*app, aliases, names);
+  for (const CLI::App* app : place.path) add_long_options(*app, names);
   return names;
 }
 

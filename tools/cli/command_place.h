@@ -3,7 +3,6 @@
 #pragma once
 
 #include <CLI/CLI.hpp>
-#include <cstdint>
 #include <span>
 #include <string>
 #include <vector>
@@ -23,14 +22,12 @@ struct CommandPlace {
   std::string command() const;
 };
 
-enum class Aliases : std::uint8_t { kOmitted, kIncluded };
-
 // Goes as the parser does. `words` are those after the program's name.
 CommandPlace follow(const CLI::App& app, std::span<const char* const> words);
 
 std::vector<const CLI::App*> commands_of(const CLI::App& app);
 // With their dashes: those of the command and of all before it.
-std::vector<std::string> long_options_at(const CommandPlace& place, Aliases aliases);
+std::vector<std::string> long_options_at(const CommandPlace& place);
 // -n and the like: those of the command.
 std::vector<std::string> option_letters_at(const CommandPlace& place);
 

@@ -117,7 +117,7 @@ Completion complete(const CLI::App& app, std::span<const char* const> words) {
   const CommandPlace place = follow(app, typed);
   if (!place.unknown.empty()) return {};
   if (place.open == nullptr && current.starts_with('-')) {
-    Completion found{long_options_at(place, Aliases::kOmitted), {}};
+    Completion found{long_options_at(place), {}};
     if (current == "-")
       std::ranges::move(option_letters_at(place), std::back_inserter(found.words));
     return found;

@@ -56,9 +56,8 @@ void add_group_commands(CLI::App& app, Chosen& chosen) {
     return command;
   };
   add("list", "List groups with their state and lag", list_groups)
-      .alias("ls")
-      ->add_flag("--names", options->names,
-                 "Print only the ids in the default namespace, one per line");
+      .add_flag("--names", options->names,
+                "Print only the ids in the default namespace, one per line");
   add("describe", "Show a group's offsets, lag and members", describe_group);
   add_group_changes(
       add("alter", "Change a group's configurations, or the filter of a share group", alter_group),
@@ -66,7 +65,7 @@ void add_group_commands(CLI::App& app, Chosen& chosen) {
 
   CLI::App& reset =
       add("reset", "Move a group without members to skip or replay records", reset_group);
-  tools::add_parsed(reset, "--to,--from", options->to, &tools::parse_start, kStartType,
+  tools::add_parsed(reset, "--to", options->to, &tools::parse_start, kStartType,
                     "Position of the next record to deliver")
       ->required();
   reset

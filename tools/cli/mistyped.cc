@@ -20,7 +20,7 @@ constexpr std::pair<const char*, const char*> kOtherVerbs[] = {
     {"set", "alter"},         {"alter", "set"},       {"alter", "settings"}, {"config", "settings"},
     {"seek", "reset"},        {"publish", "produce"}, {"pub", "produce"},    {"send", "produce"},
     {"subscribe", "consume"}, {"receive", "consume"}, {"unpause", "resume"}, {"suspend", "pause"},
-    {"set", "put"},
+    {"set", "put"},           {"ls", "list"},
 };
 
 // What users of Kafka's tools, of rpk or of our other commands type after `command`.
@@ -110,6 +110,7 @@ constexpr std::pair<std::string_view, std::string_view> kOtherOptions[] = {
     {"--offset", "--to offset:N"},
     {"--offset", "--from offset:N"},
     {"--offset", "--before offset:N"},
+    {"--from", "--to"},
     {"--to", "--until"},
     {"--to", "--before"},
     {"--to", "--from"},
@@ -185,7 +186,7 @@ std::string option_hint(const CommandPlace& place, const std::string& word) {
   if (!word.starts_with("--")) return {};
   // Kafka's tools have options where we have commands, as in `topic --create`.
   if (command_named(place.app(), word.substr(2)) != nullptr) return word.substr(2);
-  return nearest_word(word, long_options_at(place, Aliases::kIncluded));
+  return nearest_word(word, long_options_at(place));
 }
 
 // Returns the name of the argument that an option such as --topic stands for, or an empty string.

@@ -214,7 +214,6 @@ void Profiles::add_to(CLI::App& app) {
   };
   add_ = group.add_subcommand(
       "create", "Save the given server, TLS, credential and namespace options as a profile");
-  add_->alias("add");
   add_name(add_, "NAME")->required();
   add_->footer(
       "A profile of the same name is replaced. andyx-cli --help lists the connection options.\n"
@@ -227,7 +226,7 @@ void Profiles::add_to(CLI::App& app) {
   });
   use_->footer(
       "The current profile applies unless --server, --profile, ANDYX_SERVER or ANDYX_PROFILE is set.");
-  list_ = group.add_subcommand("list", "List profiles and mark the current one")->alias("ls");
+  list_ = group.add_subcommand("list", "List profiles and mark the current one");
   list_->add_flag("--names", only_names_, "Print only the names, one per line");
   remove_ = group.add_subcommand("delete", "Delete a profile");
   add_name(remove_, "PROFILE")->required();

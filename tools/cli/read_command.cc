@@ -47,7 +47,7 @@ struct Cursor {
   std::uint32_t partition = 0;
   Offset next = 0;
   Offset end = 0;                         // committed when reading began, or the offset of --until
-  Offset print_from = 0;                  // --offset may lie beyond what there is yet
+  Offset print_from = 0;                  // --from may lie beyond what there is yet
   bool located = false;                   // the offsets above have been looked up
   bool offline = false;                   // the partition is skipped
   bool has_read = false;                  // a read has succeeded
@@ -353,8 +353,8 @@ class Reading {
                                                   topics);
   }
 
-  // --offset: exact for one partition. For several, those that do not reach so far add nothing yet,
-  // and those that begin later are read from their start.
+  // --from offset:N is exact for one partition. For several, those that do not reach so far add
+  // nothing yet, and those that begin later are read from their start.
   Status place(Cursor& cursor, const client::OffsetInfo& info, bool only_one) const {
     const Offset wanted = *command_.offset;
     const bool is_beyond_end = wanted > info.committed_offset && cursor.blocking_producer == 0;
@@ -492,7 +492,7 @@ class Reading {
   }
 
   // Moves to the partition's new start if retention or a purge has deleted messages between the
-  // lookup and the first read. Returns `error` if that would leave a gap or pass over --offset.
+  // lookup and the first read. Returns `error` if that would leave a gap or pass over --from.
   Status follow_start(Cursor& cursor, const Error& error) {
     if (cursor.has_read || command_.offset) return std::unexpected(error);
     const auto start =
@@ -587,7 +587,7 @@ class Reading {
   TransferProgress transfer_;
   std::vector<Source> sources_;
   std::vector<Cursor> cursors_;  // in the order of their topics
-  bool any_in_range_ = false;    // --offset lies in one of them
+  bool any_in_range_ = false;    // the offset of --from lies in one of them
   std::uint64_t printed_ = 0;
   std::uint64_t position_ = 0;  // how far all cursors have moved
   std::uint64_t total_ = 0;     // how far they have to move

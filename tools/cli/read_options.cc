@@ -1,6 +1,5 @@
 #include "tools/cli/read_options.h"
 
-#include "tools/cli/mistyped.h"
 #include "tools/cli/print_options.h"
 #include "tools/common/options.h"
 
@@ -57,7 +56,6 @@ void add_filter_options(CLI::App& app, tools::FilterOptions& filter) {
                "Ignore the case of letters in --grep and in the values of --where");
 }
 
-// Adds --from, and its older forms --offset and --since, which the help does not show.
 void add_read_start(CLI::App& app, Read& read) {
   const auto set_start = [&read](const CLI::results_t& words) {
     const auto start = tools::parse_start(words.back(), net::wall_time_us());
@@ -73,25 +71,6 @@ void add_read_start(CLI::App& app, Read& read) {
                  "value such as 2024-03-01T12:30:00Z, 2024-03-01 or 1h (an hour ago)")
       ->type_name(kStartType)
       ->expected(1);
-  add_number<std::uint64_t>(app, "--offset", read.offset, "N", "")
-      ->group("")
-      ->each([](const std::string& word) {
-        // CLI11 would put the empty name of a hidden option before a ValidationError.
-        if (const std::string ours = start_option_for(word); !ours.empty())
-          throw CLI::ConversionError("--offset: '" + word + "' is not a number: did you mean '" +
-                                     ours + "'?");
-      });
-  add_parsed(app, "--since", read.since, &tools::parse_past_time, "TIME", "")->group("");
-}
-
-// Exclusions that CLI11 checks would show the older forms in the help.
-void check_one_start(const CLI::App& app) {
-  const char* first = nullptr;
-  for (const char* name : {"--from", "--offset", "--since", "--last"}) {
-    if (app.count(name) == 0) continue;
-    if (first != nullptr) throw CLI::ExcludesError(first, name);
-    first = name;
-  }
 }
 
 }  // namespace
@@ -125,7 +104,8 @@ void add_read(CLI::App& parent, Read& read, Chosen& chosen) {
       "  andyx-cli read orders --grep refund --ignore-case\n"
       "  andyx-cli read orders --where 'total > 100 and customer.country = DE' --last 5");
   app.callback([&app, &chosen, &read] {
-    check_one_start(app);
+    if (app.count("--from") > 0 && app.count("--last") > 0)
+      throw CLI::ExcludesError("--from", "--last");
     chosen = read;
   });
 }

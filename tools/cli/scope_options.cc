@@ -232,20 +232,6 @@ void add_topic_commands(CLI::App& topics, ScopeValues& values, Chosen& chosen) {
   });
 }
 
-// Adds an older name of the option `current`, which the help does not show. It also accepts a
-// number without a unit. `target` is -1 until one of the two is parsed.
-void add_older_limit(CLI::App& app, const std::string& name, const char* current,
-                     std::int64_t& target, Result<std::int64_t> (*parse)(std::string_view)) {
-  const auto set = [&target, parse, name, current](const CLI::results_t& words) {
-    if (target >= 0) throw CLI::ExcludesError(name, current);
-    const Result<std::int64_t> value = parse(words.back());
-    if (!value) throw CLI::ValidationError(name, value.error().message);
-    target = *value;
-    return true;
-  };
-  app.add_option(name, set, "")->expected(1)->group("");
-}
-
 void add_retention(CLI::App& app, ScopeValues& values, Chosen& chosen) {
   CLI::App& group =
       *app.add_subcommand("retention", "Set how long messages are kept")->require_subcommand(1);
@@ -259,16 +245,12 @@ void add_retention(CLI::App& app, ScopeValues& values, Chosen& chosen) {
       group, "set", "Set the policy of a scope or topic, replacing its previous policy", chosen,
       values.retention_set);
   add_retention_limits(set, policy);
-  add_older_limit(set, "--hard", "--retention", policy.hard_ms, &parse_duration_ms);
-  add_older_limit(set, "--soft", "--retention-soft", policy.soft_ms, &parse_duration_ms);
-  add_older_limit(set, "--size", "--retention-size", policy.size_bytes, &parse_bytes);
   set.footer(
       "Specify at least one limit, with a unit as in 12h, 7d, 10GB or 512MiB.\n"
       "--retention must not be shorter than --retention-soft.");
 
   add_policy_command(group, "describe", "Show the effective policy and the scope that sets it",
-                     chosen, values.retention_show)
-      .alias("show");
+                     chosen, values.retention_show);
   add_policy_command(group, "delete",
                      "Remove the policy of a scope or topic, so that it inherits one", chosen,
                      values.retention_delete);

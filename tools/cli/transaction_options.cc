@@ -37,7 +37,6 @@ void add_transaction_commands(CLI::App& app, Chosen& chosen) {
                                 name_space = s.options.name_space;
                               return list_transactions(s, *options);
                             });
-  list.alias("ls");
   list.add_flag("--all", options->filter.all,
                 "Include transactional ids without an open transaction");
   list.add_option("--namespace", options->filter.name_space,

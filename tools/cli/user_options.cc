@@ -76,9 +76,8 @@ void add_users(CLI::App& app, Chosen& chosen) {
   alter.add_flag("--new-password", altered->ask_password, "Prompt for a new password");
   alter.add_flag("--never-expires", altered->never_expires, "Remove the expiry time");
 
-  add_call(group, "list", "List users and their permissions", chosen, [](Session& s) {
-    return list_users(s, false);
-  }).alias("ls");
+  add_call(group, "list", "List users and their permissions", chosen,
+           [](Session& s) { return list_users(s, false); });
   add_call(group, "describe", "Show a user's permissions, quotas and expiry", chosen,
            [named](Session& s) { return describe_user(s, *named, false); })
       .add_option("NAME", *named, "Name of the user")
@@ -117,14 +116,12 @@ void add_tokens(CLI::App& app, Chosen& chosen) {
   add_expiry(create, spec->expires_us);
   add_set(create, spec->quotas);
   create.footer(kFooter);
-  add_call(group, "list", "List tokens and their permissions", chosen, [](Session& s) {
-    return list_users(s, true);
-  }).alias("ls");
+  add_call(group, "list", "List tokens and their permissions", chosen,
+           [](Session& s) { return list_users(s, true); });
   CLI::App& describe = add_call(group, "describe", "Show a token's permissions, quotas and expiry",
                                 chosen, [key](Session& s) { return describe_user(s, *key, true); });
   CLI::App& remove = add_call(group, "delete", "Revoke a token and close its connections", chosen,
                               [key](Session& s) { return delete_user(s, *key); });
-  remove.alias("revoke");
   for (CLI::App* command : {&describe, &remove}) {
     command->add_option("KEY", *key, "The part of the token before the colon")
         ->required()

@@ -29,7 +29,7 @@ namespace andyx::tools {
 
 inline constexpr const char* kDefaultServer = "127.0.0.1:6540";
 
-// Wraps the descriptions of options so that --help fits in 100 columns, and leaves out aliases.
+// Wraps the descriptions of options so that --help fits in 100 columns.
 class WrappingFormatter final : public CLI::Formatter {
  public:
   std::string make_option_desc(const CLI::Option* option) const override {
@@ -42,13 +42,6 @@ class WrappingFormatter final : public CLI::Formatter {
       line = space + 1;
     }
     return text;
-  }
-
-  std::string make_option_name(const CLI::Option* option, bool positional) const override {
-    if (positional || option->get_lnames().size() < 2)
-      return CLI::Formatter::make_option_name(option, positional);
-    const std::vector<std::string>& letters = option->get_snames();
-    return (letters.empty() ? "" : '-' + letters.front() + ',') + option->get_name();
   }
 
   std::string make_subcommand(const CLI::App* command) const override {
@@ -98,11 +91,6 @@ inline void add_credential_options(CLI::App& app, client::Credentials& given) {
       ->excludes(token);
 }
 
-// Returns the names of an option up to its first long one, which aliases can follow.
-inline std::string without_aliases(const std::string& names) {
-  return names.substr(0, names.find(',', names.find("--")));
-}
-
 // An option whose value is one of `choices`; `target` is the enumeration or an optional of it, and
 // must outlive the parser.
 template <typename Enum, typename Target>
@@ -127,7 +115,7 @@ CLI::Option* add_parsed(CLI::App& app, const std::string& name, std::optional<Va
                         const std::string& what) {
   const auto set = [&target, parse, name](const CLI::results_t& words) {
     const Result<Value> value = parse(words.back(), net::wall_time_us());
-    if (!value) throw CLI::ValidationError(without_aliases(name), value.error().message);
+    if (!value) throw CLI::ValidationError(name, value.error().message);
     target = *value;
     return true;
   };
@@ -146,9 +134,8 @@ CLI::Option* add_number(CLI::App& app, const std::string& name, Target& target,
     Number value = 0;
     const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), value);
     if (error != std::errc{} || end != word.data() + word.size() || value < least || value > most) {
-      throw CLI::ValidationError(without_aliases(name), "'" + word + "' is not an integer from " +
-                                                            std::to_string(least) + " to " +
-                                                            std::to_string(most));
+      throw CLI::ValidationError(name, "'" + word + "' is not an integer from " +
+                                           std::to_string(least) + " to " + std::to_string(most));
     }
     target = value;
     return true;

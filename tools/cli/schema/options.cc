@@ -141,8 +141,8 @@ void add_schema_commands(CLI::App& app, Chosen& chosen) {
     });
   };
   const auto add_version = [&](CLI::App& command, const char* what, const char* instead_of_latest) {
-    return tools::add_number<std::uint32_t>(command, "--schema-version,--version", options->version,
-                                            "N", what, 1, kMaxSchemaNumber)
+    return tools::add_number<std::uint32_t>(command, "--schema-version", options->version, "N",
+                                            what, 1, kMaxSchemaNumber)
         ->check([instead_of_latest](const std::string& text) {
           return text == "latest" ? instead_of_latest : "";
         });
@@ -153,8 +153,7 @@ void add_schema_commands(CLI::App& app, Chosen& chosen) {
       add("check", "Exit with status 3 if a schema is not compatible with a subject", check_schema),
       *options);
 
-  CLI::App& list =
-      *add("list", "List subjects with their latest versions", list_schemas).alias("ls");
+  CLI::App& list = add("list", "List subjects with their latest versions", list_schemas);
   list.add_option("PREFIX", options->subject, "List only subjects that start with this text")
       ->type_name("");
   list.add_flag("--deleted", options->deleted, "Include soft-deleted versions");
