@@ -35,7 +35,6 @@ struct Redrive {
   std::string topic;
   std::optional<std::string> subscription;  // only what was dead to it
   std::optional<std::uint64_t> count;       // at most
-  std::uint32_t timeout_ms = 30'000;        // without any progress
   std::optional<std::vector<client::DeadLetterId>> ids{};
   bool only_failed_subscription = false;
 };
@@ -44,8 +43,6 @@ struct Redriven {
   Status status;  // what ended it before all were sent
 };
 // Sends the dead letters that there are to their topic; none where that has had none.
-// Unlike client::DeadLetters::redrive(), it also works with servers before 0.3.0, unless `ids` or
-// `only_failed_subscription` is set.
 Redriven redrive(client::Client& client, const Redrive& what);
 
 // Returns the ids of the topic's Kafka consumer groups. They receive every redriven message,

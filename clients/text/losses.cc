@@ -107,10 +107,7 @@ class PolicyResolver {
     Result<client::ScopeInfo>& scope = entry->second;
     if (!is_new) return scope;
     scope = scopes_.retention(path);
-    if (path == "*") {
-      // Older servers have no default.
-      if (!scope && scope.error().code == ErrorCode::kBadName) scope = client::ScopeInfo{};
-    } else if (scope) {
+    if (scope && path != "*") {
       auto with_settings = scopes_.settings(path);
       if (!with_settings) return scope = std::move(with_settings);
       scope->settings = std::move(with_settings->settings);
@@ -320,10 +317,8 @@ bool uncovers_stricter_value(const PolicyChange& change, const ShortenedLifetime
 }
 
 Result<Losses> losses_of_topic(client::Admin admin, const std::string& path,
-                               const PolicyChanges& changes,
-                               const std::function<std::uint32_t()>& feature_level) {
+                               const PolicyChanges& changes) {
   using enum Loss::Effect;
-  constexpr std::uint32_t kProtectingLevel = 4, kRestartingLevel = 5;
   PolicyResolver resolver(admin, path);
   const auto before = resolver.policy_after({});
   ANDYX_TRY(before);
@@ -331,7 +326,7 @@ Result<Losses> losses_of_topic(client::Admin admin, const std::string& path,
   ANDYX_TRY(after);
   // The server restarts the retention of a protected topic that becomes writable.
   if (after->is_protected == "true" && before->read_only == "true" && after->read_only != "true" &&
-      before->start_ms() == after->start_ms() && feature_level() >= kRestartingLevel)
+      before->start_ms() == after->start_ms())
     after->retention_start =
         std::to_string(std::max(after->start_ms(), net::wall_time_us() / 1'000));
   const bool is_shorter = shortened_by(*before, *after).any();
@@ -346,8 +341,7 @@ Result<Losses> losses_of_topic(client::Admin admin, const std::string& path,
   if (moves_keys && topic->partitions.size() > 1)
     add(kMovesKeys,
         stranded_messages(admin, *topic, after->compacts(), after->key_index == "true"));
-  if (is_shorter && before->is_protected == "true" && after->is_protected == "true" &&
-      feature_level() >= kProtectingLevel) {
+  if (is_shorter && before->is_protected == "true" && after->is_protected == "true") {
     const auto [first, last] = changes.equal_range(path);
     auto without_scopes = resolver.policy_after(PolicyChanges(first, last));
     ANDYX_TRY(without_scopes);
@@ -428,20 +422,11 @@ Losses find_losses(const client::Admin& admin, const PolicyChanges& changes,
       add_unknown(path, listed.error());
     }
   }
-  std::mutex mutex;  // guards `losses` and `feature_level`
-  std::optional<std::uint32_t> feature_level;
-  const auto read_feature_level = [&] {
-    const std::lock_guard lock(mutex);
-    if (!feature_level) {
-      const auto status = cluster.cluster_status();
-      feature_level = status ? status->feature_level : 0;
-    }
-    return *feature_level;
-  };
+  std::mutex mutex;  // guards `losses`
   const std::vector checks(affected.begin(), affected.end());
   const Status checked = for_each(checks.size(), [&](std::size_t index) -> Status {
     const auto& [topic, name] = checks[index];
-    const auto found = name.empty() ? losses_of_topic(admin, topic, changes, read_feature_level)
+    const auto found = name.empty() ? losses_of_topic(admin, topic, changes)
                                     : losses_by_max_age(admin, topic, name,
                                                         changes.at(topic).max_ages_ms.at(name));
     const std::lock_guard lock(mutex);

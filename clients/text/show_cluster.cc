@@ -55,10 +55,8 @@ std::string zone_text(const client::ClusterNode& node) {
   return node.zone.empty() ? "-" : node.zone;
 }
 
-// Nodes report their version from 0.3.0 on.
 std::string version_text(const client::ClusterNode& node) {
-  if (!node.server_version.empty()) return node.server_version;
-  return node.feature_level ? "<0.3.0" : "-";
+  return node.server_version.empty() ? "-" : node.server_version;
 }
 
 std::string level_text(const client::ClusterNode& node) {

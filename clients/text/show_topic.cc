@@ -129,8 +129,6 @@ std::string deletion_lines(const client::TopicInfo& topic) {
                          counted(p.expired_dead_letters, "unhandled dead letter"));
     if (!p.mirror.empty()) held["the mirror is " + p.mirror].push_back(p.partition);
     for (const std::string& hold : p.holds) held[hold].push_back(p.partition);
-    if (p.holds.empty() && !p.held_back_by.empty())  // from a server before 0.6.0
-      held["soft retention is held back by " + p.held_back_by].push_back(p.partition);
   }
   for (const auto& [hold, partitions] : held) {
     const std::size_t others = partitions.size() - 1;

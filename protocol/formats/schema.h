@@ -57,8 +57,6 @@ class Schema {
   // Returns the form for `format=serialized`.
   virtual std::string serialized() const { return text(); }
   virtual std::size_t memory_bytes() const = 0;  // an estimate
-  // Returns whether text() breaks rules that only Confluent waives. Version 0.4.0 rejects it.
-  virtual bool needs_repairs() const { return false; }
 
   // Returns up to kMaxReasons reasons why this schema cannot read what `writer`, of the same type,
   // has written. Each names the field, and what to change in the newer of the two schemas.

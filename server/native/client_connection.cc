@@ -51,10 +51,9 @@ ClientConnection::ClientConnection(NativeDoor& door, std::uint64_t id,
 
 ClientConnection::~ClientConnection() = default;
 
-void ClientConnection::hello_done(std::string client_name, std::uint16_t version, NodeId node_id,
+void ClientConnection::hello_done(std::string client_name, NodeId node_id,
                                   std::uint64_t incarnation) {
   hello_done_ = true;
-  pushed_->set_version(version);
   client_name_ = std::move(client_name);
   session_.speaks_for(node_id, incarnation);
   bound_frames();
@@ -228,11 +227,10 @@ void ClientConnection::move_to(CoreLoop& owner) {
   if (closing_) return;
   SharedBytes frame = std::exchange(first_elsewhere_, {});
   if (auto socket = connection_->let_go()) {
-    return door_.give_away(
-        session_.id(), owner,
-        {std::move(*socket), std::move(client_name_), pushed_->version(), session_.speaker(),
-         std::move(frame), session_.node_id(), session_.node_incarnation(),
-         session_.has_proved_node(), std::move(session_.reported())});
+    return door_.give_away(session_.id(), owner,
+                           {std::move(*socket), std::move(client_name_), session_.speaker(),
+                            std::move(frame), session_.node_id(), session_.node_incarnation(),
+                            session_.has_proved_node(), std::move(session_.reported())});
   }
   in_a_row_ = 0;
   had_long_run_ = false;
@@ -242,7 +240,7 @@ void ClientConnection::move_to(CoreLoop& owner) {
 
 void ClientConnection::arrived(MovingConnection moved) {
   if (moved.has_proved_node) session_.proved_node();
-  hello_done(std::move(moved.client_name), moved.version, moved.node_id, moved.incarnation);
+  hello_done(std::move(moved.client_name), moved.node_id, moved.incarnation);
   session_.set_speaker(std::move(moved.speaker));
   session_.reported() = std::move(moved.reported);
   session_.access_changed();  // of which it has heard nothing on its way

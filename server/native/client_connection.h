@@ -27,7 +27,6 @@ namespace andyx::server {
 struct MovingConnection {
   net::LooseConnection socket;
   std::string client_name;
-  std::uint16_t version = 0;  // of the protocol
   Speaker speaker;
   SharedBytes frame;
   NodeId node_id = 0;  // 0: it is a client's
@@ -45,8 +44,7 @@ class ClientConnection final : public link::FrameHandler, private ConnectionMemo
   NativeDoor& door() { return door_; }
 
   // `node_id` 0: a client. The incarnation is that of the node.
-  void hello_done(std::string client_name, std::uint16_t version, NodeId node_id,
-                  std::uint64_t incarnation);
+  void hello_done(std::string client_name, NodeId node_id, std::uint64_t incarnation);
   // Who speaks may have become known.
   void bound_frames();
   // To another replica's node, whose pulls come over this connection.

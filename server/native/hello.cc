@@ -9,6 +9,7 @@
 #include "server/cluster/introductions.h"
 #include "server/native/client_connection.h"
 #include "server/native/handlers.h"
+#include "server/native/version_check.h"
 
 namespace andyx::server {
 namespace {
@@ -107,17 +108,11 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
     reply.error(error);
     client.close(std::move(error));
   };
+  if (auto supported = check_protocol_versions(body.min_version(), body.max_version()); !supported)
+    return refuse(supported.error());
   // A client tries its other addresses if this node is still starting.
   if (auto held = node.hold.reason(); held && held->retriable() && body.node_id() == 0)
     return refuse(std::move(*held));
-  if (body.min_version() > frame::kProtocolVersion ||
-      body.max_version() < frame::kOldestProtocolVersion) {
-    return refuse(
-        {ErrorCode::kUnsupportedVersion,
-         "this server supports protocol versions " + std::to_string(frame::kOldestProtocolVersion) +
-             " to " + std::to_string(frame::kProtocolVersion) + ", but the client supports " +
-             std::to_string(body.min_version()) + " to " + std::to_string(body.max_version())});
-  }
   std::string cluster = client.session().loop().image().cluster_id.text();
   if (auto pinned = text_of(body.cluster_id()); !pinned.empty() && pinned != cluster) {
     return refuse({ErrorCode::kWrongCluster,
@@ -129,9 +124,7 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
         !checked)
       return refuse(checked.error());
   }
-  const std::uint16_t protocol_version = std::min(frame::kProtocolVersion, body.max_version());
-  client.hello_done(text_of(body.client_name()), protocol_version, body.node_id(),
-                    body.incarnation());
+  client.hello_done(text_of(body.client_name()), body.node_id(), body.incarnation());
   if (auto known = know_node(client, body); !known) return refuse(known.error());
   know_speaker(client, body);
   const bool relayed = relays(client.session().loop(), body);
@@ -140,10 +133,11 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
     auto version = builder.CreateString(ANDYX_VERSION);
     auto cluster_id = builder.CreateString(cluster);
     const std::uint64_t takes_secret = node.config.access.cluster_secret.empty() ? 0 : kTakesSecret;
-    return protocol::CreateHelloReply(
-        builder, protocol_version, version, cluster_id, node.config.node_id, node.incarnation,
-        limits::kMaxFrameBytes, static_cast<std::uint32_t>(node.config.max_message_bytes),
-        node.config.idle_timeout_ms, relayed, kCurrentAbilities | takes_secret);
+    return protocol::CreateHelloReply(builder, frame::kProtocolVersion, version, cluster_id,
+                                      node.config.node_id, node.incarnation, limits::kMaxFrameBytes,
+                                      static_cast<std::uint32_t>(node.config.max_message_bytes),
+                                      node.config.idle_timeout_ms, relayed,
+                                      kCurrentAbilities | takes_secret);
   });
 }
 

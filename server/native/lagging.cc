@@ -22,17 +22,9 @@ void handle(FromNode admitted, const protocol::LaggingList& body, Reply reply) {
             builder, one.topic->id, one.name.c_str(), one.lag_messages, one.lag_ms, one.in_flight,
             one.blocked.c_str()));
       }
-      std::vector<flatbuffers::Offset<protocol::NodeWarning>> warnings;
-      for (const Problem& one : lagging->problems) {
-        // An older node would show this to everyone in the tenant.
-        if (one.topic_id != 0 && one.subject != one.topic) continue;
-        warnings.push_back(protocol::CreateNodeWarningDirect(
-            builder, one.code.c_str(), one.subject.c_str(), one.tenant.c_str(), one.summary.c_str(),
-            one.remedy.c_str()));
-      }
       const auto raised = make_infos(builder, lagging->problems);
       const auto recorded = make_infos(builder, lagging->recorded);
-      return protocol::CreateLaggingReplyDirect(builder, &all, &warnings, &raised, &recorded,
+      return protocol::CreateLaggingReplyDirect(builder, &all, nullptr, &raised, &recorded,
                                                 lagging->omitted_problems);
     });
   });

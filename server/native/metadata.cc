@@ -19,7 +19,8 @@ void send_metadata(const Image& image, std::uint64_t max_of_node, const WantedTo
   reply.body(protocol::Body::MetadataReply, [&](flatbuffers::FlatBufferBuilder& builder) {
     ListPage page(builder);
     std::vector<flatbuffers::Offset<protocol::TopicMetadata>> topics;
-    const bool accepts_nulls = image.feature_level >= FeatureLevel::kSafeDefaults;
+    // The clients of 0.7.0 require both flags.
+    const bool accepts_nulls = true, supports_keys = true;
     for (const WantedTopic& one : wanted) {
       if (!page.takes(one.topic ? 2 + (*one.topic)->partitions().size() : 2)) break;
       auto requested = builder.CreateString(one.name);
@@ -39,8 +40,7 @@ void send_metadata(const Image& image, std::uint64_t max_of_node, const WantedTo
                     : protocol::Partitioner::xxh3;
       topics.push_back(protocol::CreateTopicMetadata(
           builder, info, requested, error, limit, dedup_window_ms, partitioner, accepts_nulls,
-          image.feature_level >= FeatureLevel::kSecondFailure,
-          one.topic && (*one.topic)->effective.key_index));
+          supports_keys, one.topic && (*one.topic)->effective.key_index));
     }
     std::vector<flatbuffers::Offset<protocol::NodeInfo>> nodes;
     // Those first that can serve a client now.

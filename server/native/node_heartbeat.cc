@@ -1,7 +1,6 @@
 // A node lives, and says how it is.
 #include "server/api/cluster_requests.h"
 #include "server/broker/session/session.h"
-#include "server/core/cluster/released_notes.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {
@@ -54,11 +53,7 @@ std::optional<Observations> observations_of(const protocol::NodeHeartbeat& body)
 Problems disk_problems_of(const protocol::NodeHeartbeat& body) {
   using flatbuffers::GetString;
   Problems all;
-  if (body.disk_problems() == nullptr) {
-    if (const std::string note = GetString(body.disk_note()); !note.empty())
-      all.push_back(released_node_problem(body.node_id(), note));
-    return all;
-  }
+  if (body.disk_problems() == nullptr) return all;
   for (const protocol::NodeWarning* warning : *body.disk_problems()) {
     Problem& one = all.emplace_back(problem_kind(GetString(warning->code())),
                                     GetString(warning->summary()), GetString(warning->remedy()));

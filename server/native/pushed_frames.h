@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "protocol/frame/frame_writer.h"
-#include "protocol/frame/protocol_version.h"
 #include "server/broker/replication/pull_sessions.h"
 #include "server/broker/session/session_events.h"
 
@@ -22,13 +21,6 @@ class PushedFrames final : public SessionEvents,
                            public std::enable_shared_from_this<PushedFrames> {
  public:
   PushedFrames(NativeDoor& door, std::uint64_t connection) : door_(door), connection_(connection) {}
-
-  // The protocol version of the connection. The connection's loop only.
-  std::uint16_t version() const { return version_; }
-  void set_version(std::uint16_t version) {
-    version_ = version;
-    reads_nulls = version >= frame::kNullsProtocolVersion;
-  }
 
   void deliver(std::uint32_t stream, Outgoing messages) override;
   void withdrawn(std::uint32_t stream, Withdrawal why,
@@ -52,7 +44,6 @@ class PushedFrames final : public SessionEvents,
 
   NativeDoor& door_;  // outlives the loops' threads
   const std::uint64_t connection_;
-  std::uint16_t version_ = frame::kOldestProtocolVersion;
 };
 
 }  // namespace andyx::server

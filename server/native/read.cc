@@ -1,12 +1,8 @@
 // Read by offset, and the offset of a start position.
 #include "server/api/read.h"
 
-#include <algorithm>
-
 #include "server/broker/session/session.h"
-#include "server/core/batch/views.h"
 #include "server/native/handlers.h"
-#include "server/native/pushed_frames.h"
 
 namespace andyx::server {
 namespace {
@@ -21,23 +17,6 @@ void send_batches(BatchesRead read, Reply reply) {
   };
   reply.send(
       frame_writer().write_with_payload(correlation_id, std::move(read.batches).pieces(), fill));
-}
-
-// Rebuilds the batches that contain nulls, for a client that cannot read them. Rebuilt batches are
-// not compressed, so the result may end earlier to stay within `max_bytes`.
-Result<batch::Runs> without_nulls(const batch::Runs& batches, Offset from, std::size_t max_bytes) {
-  batch::Runs result;
-  std::size_t bytes = 0;
-  for (const SharedBytes& stored : batches) {
-    auto view = batch::native_view(stored, {.nulls = false, .from = from, .max_bytes = max_bytes});
-    if (!view) return std::unexpected(view.error());
-    for (const SharedBytes& piece : *view) {
-      bytes += piece.size();
-      if (!result.empty() && bytes > max_bytes) return result;
-      result.push_back(piece);
-    }
-  }
-  return result;
 }
 
 void send_key_messages(KeyMessages found, Reply reply) {
@@ -60,26 +39,14 @@ void send_offset(const FoundOffset& found, Reply reply) {
 }  // namespace
 
 void handle(Admitted<Action::kRead> admitted, const protocol::Read& body, Reply reply) {
-  const bool reads_nulls = reply.pushed_frames()->reads_nulls.load();
-  auto send = [reads_nulls, from = body.offset(),
-               max_bytes = std::min<std::size_t>(body.max_bytes(), limits::kMaxReadBytes)](
-                  BatchesRead found, Reply to) {
-    if (!reads_nulls) {
-      auto rebuilt = without_nulls(found.batches, from, max_bytes);
-      if (!rebuilt) return to.error(rebuilt.error());
-      found.batches = std::move(*rebuilt);
-    }
-    send_batches(std::move(found), std::move(to));
-  };
   read(std::move(admitted),
        {.partition = body.partition(),
         .offset = body.offset(),
         .max_bytes = body.max_bytes(),
         .max_wait_ms = body.max_wait_ms(),
         .epoch = body.main_epoch(),
-        .consecutive = !reads_nulls,  // protocol version 3 added both nulls and gaps
         .browsing = body.browsing()},
-       then<BatchesRead>(std::move(reply), std::move(send)));
+       then<BatchesRead>(std::move(reply), send_batches));
 }
 
 void handle(Admitted<Action::kKeyRead> admitted, const protocol::KeyRead& body, Reply reply) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "protocol/auth/cluster_proof.h"
+#include "protocol/frame/abilities.h"
 #include "protocol/frame/frame_verify.h"
 #include "protocol/frame/protocol_version.h"
 #include "protocol/link/frame_connection.h"
@@ -186,9 +187,8 @@ class Relay::Upstream final : public link::FrameHandler {
       auto cluster = builder.CreateString(loop.image().cluster_id.text());
       auto from = builder.CreateString(relay_.client_.session().peer());
       protocol::HelloBuilder hello(builder);
-      hello.add_min_version(frame::kOldestProtocolVersion);
-      // Batches pass through unchanged, so the upstream node must send what the client can read.
-      hello.add_max_version(relay_.client_.pushed_frames()->version());
+      hello.add_min_version(frame::kProtocolVersion);
+      hello.add_max_version(frame::kProtocolVersion);
       hello.add_client_name(name);
       hello.add_client_version(version);
       hello.add_cluster_id(cluster);

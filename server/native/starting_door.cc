@@ -1,11 +1,12 @@
 #include "server/native/starting_door.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "protocol/auth/cluster_proof.h"
+#include "protocol/base/try.h"
+#include "protocol/frame/abilities.h"
 #include "protocol/frame/frame_verify.h"
 #include "protocol/frame/protocol_version.h"
 #include "protocol/link/frame_connection.h"
@@ -16,6 +17,7 @@
 #include "server/cluster/clock_watch.h"
 #include "server/cluster/introductions.h"
 #include "server/native/reply.h"
+#include "server/native/version_check.h"
 
 namespace andyx::server {
 namespace {
@@ -60,8 +62,10 @@ class StartingDoor::Caller final : public link::FrameHandler {
   }
 
   Status handle(const protocol::Frame& root) {
-    if (const auto* hello = root.body_as_Hello(); hello != nullptr && hello->probe())
-      return greet(root, *hello);
+    if (const auto* hello = root.body_as_Hello()) {
+      ANDYX_TRY(check_protocol_versions(hello->min_version(), hello->max_version()));
+      if (hello->probe()) return greet(root);
+    }
     if (!greeted_) {
       const auto held = door_.node_.hold.reason();
       return fail(ErrorCode::kUnreachable, held ? held->message : "the node is starting",
@@ -84,7 +88,7 @@ class StartingDoor::Caller final : public link::FrameHandler {
     });
   }
 
-  Status greet(const protocol::Frame& root, const protocol::Hello& hello) {
+  Status greet(const protocol::Frame& root) {
     const Node& node = door_.node_;
     const AccessConfig& access = node.config.access;
     if (node.tls.required && !connection_.encrypted())
@@ -97,8 +101,8 @@ class StartingDoor::Caller final : public link::FrameHandler {
       const auto version = builder.CreateString(ANDYX_VERSION);
       const auto cluster = builder.CreateString(cluster_id.is_zero() ? "" : cluster_id.text());
       return protocol::CreateHelloReply(
-          builder, std::min(frame::kProtocolVersion, hello.max_version()), version, cluster,
-          node.config.node_id, node.incarnation, kMaxProbeFrameBytes, 0, 0, false,
+          builder, frame::kProtocolVersion, version, cluster, node.config.node_id, node.incarnation,
+          kMaxProbeFrameBytes, 0, 0, false,
           kAnswersProbes | (access.cluster_secret.empty() ? 0 : kTakesSecret));
     });
   }

@@ -78,9 +78,10 @@ TEST_CASE("the state of the cluster is told with its nodes") {
                                             13, 14, "astray", 15, 16, 17)};
       const std::vector<flatbuffers::Offset<protocol::NodeUnevenness>> uneven{
           protocol::CreateNodeUnevenness(b, 2, true, 150, 100, 200)};
-      return protocol::CreateClusterStatusReplyDirect(b, "c", "partially-online", 2, 8, 91, &voters,
-                                                      &nodes, 6, 1, 2, true, 4, "one voter is off",
-                                                      0, false, true, &uneven);
+      const std::vector notes{b.CreateString("one voter is off")};
+      return protocol::CreateClusterStatusReplyDirect(
+          b, "c", "partially-online", 2, 8, 91, &voters, &nodes, 6, 1, 2, true, 4,
+          "one voter is off", 0, false, true, &uneven, nullptr, 0, 0, &notes);
     });
     return true;
   });
@@ -95,7 +96,6 @@ TEST_CASE("the state of the cluster is told with its nodes") {
   CHECK(status->balancing_paused);
   CHECK(status->moves == 4);
   CHECK(status->note == "one voter is off");
-  // The response has only the fields of version 0.2.0.
   CHECK(status->notes == std::vector<std::string>{"one voter is off"});
   CHECK_FALSE(status->healthy);
   REQUIRE(status->nodes.size() == 1);

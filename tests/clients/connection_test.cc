@@ -2,6 +2,7 @@
 #include <thread>
 
 #include "andyx/client.h"
+#include "protocol/frame/oldest_release.h"
 #include "tests/clients/cluster_setup.h"
 #include "tests/clients/fake_server.h"
 
@@ -84,11 +85,17 @@ TEST_CASE("each reason for a failed connection has its own remedy") {
     code = ErrorCode::kUnreachable;
     hint = "max-connections";
   }
+  SUBCASE("a server before 0.7.0") {
+    server.on([&] { server.server_version = "0.6.0"; });
+    code = ErrorCode::kUnsupportedVersion;
+    hint = "Upgrade the server to version 0.7.0";
+  }
   SUBCASE("a wrong password") {
     server.intercept([](FakeServer::Session& session, const protocol::Frame& frame) {
       if (frame.body_type() == Body::Hello) {
-        session.reply(frame.correlation_id(), Body::HelloReply,
-                      [](auto& b) { return protocol::CreateHelloReply(b, 2); });
+        session.reply(frame.correlation_id(), Body::HelloReply, [](auto& b) {
+          return protocol::CreateHelloReplyDirect(b, 3, ANDYX_VERSION);
+        });
       } else {
         session.error(frame.correlation_id(), ErrorCode::kUnauthorized);
       }
@@ -103,6 +110,13 @@ TEST_CASE("each reason for a failed connection has its own remedy") {
   CHECK(client.error().code == code);
   CAPTURE(client.error().specific_remedy);
   CHECK(client.error().specific_remedy.contains(hint));
+}
+
+TEST_CASE("releases are compared by their numbers") {
+  for (const char* version : {"", "fake", "0", "0.1.0", "0.6.12"})
+    CHECK(frame::is_before_oldest_release(version));
+  for (const char* version : {"0.7.0", "0.8.0-rc1", "0.10.0", "1.0.0", ANDYX_VERSION})
+    CHECK_FALSE(frame::is_before_oldest_release(version));
 }
 
 TEST_CASE("an answer reaches whom asked, an error with its code") {

@@ -100,6 +100,7 @@ TEST_CASE("a lost partition: what was handed out is answered on its stream, then
     CHECK(setup.server.closed_streams == std::vector<std::uint32_t>{0});
     std::uint64_t answered = 0;
     for (const auto& answer : setup.server.answers) {
+      if (answer.kind == protocol::AnswerKind::give_back) continue;
       for (const auto& [first, last] : answer.ranges) answered += last - first + 1;
     }
     CHECK(answered == 3);
@@ -233,7 +234,6 @@ TEST_CASE("of a batch that ends early only what was handed out is acknowledged")
 
 TEST_CASE("who acknowledges a batch does not answer for what another thread has got of it since") {
   PartitionsSetup setup(1);
-  setup.server.on([&] { setup.server.gives_back = true; });
   auto consumer = setup.subscribe({.type = SubscriptionType::kShared, .ack_timeout_ms = 100});
   setup.server.deliver(0, 0, 4);
   auto first = next(consumer);

@@ -37,13 +37,6 @@ TEST_CASE("what is pushed is polled, and its credit is given back") {
   CHECK(consumer.poll(0).error().code == ErrorCode::kShuttingDown);
 }
 
-TEST_CASE("an older server is not asked for a queue, because it would create something else") {
-  Setup setup;
-  CHECK(setup.subscribe({.type = SubscriptionType::kQueue}).error().code ==
-        ErrorCode::kUnsupportedVersion);
-  setup.server.on([&] { CHECK(setup.server.sessions.empty()); });
-}
-
 TEST_CASE("credits are shared out over the partitions") {
   Setup setup(4);
   auto consumer = setup.subscribe({.credit_bytes = 400'000, .credit_messages = 1'000}).value();

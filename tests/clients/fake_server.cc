@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "protocol/frame/protocol_version.h"
+
 namespace andyx::test {
 
 using protocol::Body;
@@ -148,15 +150,14 @@ void FakeServer::handle(Session& session, const protocol::Frame& root) {
 void FakeServer::hello(Session& session, std::uint64_t id) {
   ++hellos;
   session.reply(id, Body::HelloReply, [&](auto& b) {
-    const auto version = b.CreateString("fake");
+    const auto version = b.CreateString(server_version);
     const auto cluster = b.CreateString(cluster_id);
     protocol::HelloReplyBuilder reply(b);
-    reply.add_version(1);
+    reply.add_version(frame::kProtocolVersion);
     reply.add_server_version(version);
     reply.add_cluster_id(cluster);
     reply.add_node_id(node_id != 0 ? node_id : 1);
     reply.add_incarnation(hellos);
-    reply.add_abilities(abilities);
     return reply.Finish();
   });
 }
@@ -200,8 +201,7 @@ void FakeServer::metadata(Session& session, std::uint64_t id,
         infos.push_back(protocol::CreatePartitionInfo(b, i, 100 + i, main, epoch));
       }
       const auto info = protocol::CreateTopicInfoDirect(b, kTopic, kTopicId, &infos);
-      topics.push_back(
-          protocol::CreateTopicMetadataDirect(b, info, kTopic, 0, 0, -1, {}, false, supports_keys));
+      topics.push_back(protocol::CreateTopicMetadataDirect(b, info, kTopic, 0, 0, -1));
     }
     return protocol::CreateMetadataReplyDirect(b, view.version, cluster_id.c_str(), &nodes,
                                                &topics);
@@ -283,7 +283,8 @@ void FakeServer::subscribe(Session& session, std::uint64_t id, const protocol::S
       of_each.push_back(epoch);
     }
     return protocol::CreateSubscribeReplyDirect(b, kTopicId, 9, attach_epoch, &indexes, &of_each,
-                                                session_timeout_ms);
+                                                session_timeout_ms, true, body.type(), body.mode(),
+                                                body.key_ordered(), body.queue());
   });
 }
 
@@ -337,7 +338,7 @@ void FakeServer::open_stream(Session& session, std::uint64_t id, const protocol:
                                body.ack_timeout_ms(),
                                body.max_deliveries()};
   session.reply(id, Body::StreamOpenReply,
-                [this](auto& b) { return protocol::CreateStreamOpenReply(b, 0, 0, gives_back); });
+                [](auto& b) { return protocol::CreateStreamOpenReply(b, 0, 0, true); });
 }
 
 void FakeServer::close_stream(Session& session, std::uint64_t id, std::uint32_t stream) {

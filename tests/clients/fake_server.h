@@ -132,12 +132,10 @@ class FakeServer {
   std::uint32_t hellos = 0, produces = 0, unsubscribes = 0;
   std::uint64_t producers_opened = 0;
   std::vector<Opened> opens;
-  std::uint64_t abilities = 0;  // of connections that are opened from now on
-  bool supports_keys = false;   // in the metadata
-  bool dedup = false;           // a batch with a message id that the partition has is refused
+  std::string server_version = ANDYX_VERSION;  // of connections that are opened from now on
+  bool dedup = false;  // a batch with a message id that the partition has is refused
   std::uint32_t producer_closes = 0, pings = 0, metadata_requests = 0;
-  bool gives_back = false;                    // streams opened from now on take give_back
-  std::uint32_t session_timeout_ms = 10'000;  // told to producers and consumers
+  std::uint32_t session_timeout_ms = 10'000;              // told to producers and consumers
   std::uint64_t credits_bytes = 0, credits_messages = 0;  // granted by Credit frames
   std::uint64_t attach_epoch = 0;
   Session* attached = nullptr;                              // the connection of the last Subscribe

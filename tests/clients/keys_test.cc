@@ -4,19 +4,12 @@
 #include <atomic>
 
 #include "clients/cpp/src/inner_client.h"
-#include "protocol/frame/abilities.h"
 #include "tests/clients/client_setup.h"
 
 namespace andyx::client {
 namespace {
 
 struct KeysSetup {
-  explicit KeysSetup(std::uint64_t abilities = kKnowsKeys, bool supports_keys = true) {
-    server.on([&] {
-      server.abilities = abilities;
-      server.supports_keys = supports_keys;
-    });
-  }
   Client connect(std::uint32_t request_timeout_ms = 30'000) const {
     return Client::connect({.servers = {server.address()},
                             .request_timeout_ms = request_timeout_ms,
@@ -41,38 +34,6 @@ struct KeysSetup {
 constexpr std::array kOneOutput{Output{.topic = "t", .message = {.payload = "output"}}};
 
 }  // namespace
-
-TEST_CASE("a server that would ignore conditions and outputs never receives them") {
-  for (const bool has_ability : {false, true}) {
-    CAPTURE(has_ability);
-    KeysSetup setup(has_ability ? kKnowsKeys : 0, !has_ability);
-    setup.server.intercept([&](auto&, const protocol::Frame& frame) {
-      const auto* produce = frame.body_as_Produce();
-      const auto* answer = frame.body_as_Answer();
-      if (frame.body_as_KeyRead() != nullptr ||
-          (produce != nullptr &&
-           (produce->conditions() != nullptr || produce->if_end_plus_1() != 0)) ||
-          (answer != nullptr && answer->kind() == protocol::AnswerKind::acknowledge))
-        ++setup.seen;
-      return false;
-    });
-    Client client = setup.connect();
-    Consumer consumer = setup.consumer_of(client, 1);
-    Keys keys = client.keys("t");
-    const auto is_unsupported = [](const auto& result) {
-      return !result && result.error().code == ErrorCode::kUnsupportedVersion;
-    };
-    const std::array event{KeyWrite{.message = {.payload = "x"}}};
-    CHECK(is_unsupported(keys.get("k")));
-    CHECK(is_unsupported(keys.put("k", "v", kKeyAbsent)));
-    CHECK(is_unsupported(keys.write(event, {.partition = 0, .if_end = 1})));
-    CHECK(is_unsupported(keys.write(event, {.partition = 0, .if_topic_id = 1})));
-    CHECK(is_unsupported(consumer.acknowledge_and_wait({}, kOneOutput)));
-    CHECK(consumer.close());
-    CHECK(setup.seen == 0);
-    setup.server.on([&] { CHECK(setup.server.produces == 1); });
-  }
-}
 
 TEST_CASE("writes of keys share metadata and a producer, even after a rejection") {
   KeysSetup setup;

@@ -86,19 +86,6 @@ TEST_CASE("a key decides the partition, a message may name it, a wrong one is re
         ErrorCode::kUnknownPartition);
 }
 
-TEST_CASE("a null is rejected if the server does not announce that it can store nulls") {
-  FakeServer server;
-  auto client = client_of(server);
-  auto producer = client.producer({.topic = "t"}).value();
-  REQUIRE(producer.send({.payload = ""}));
-  CHECK(producer.send({.payload = kNull}).error().code == ErrorCode::kUnsupportedVersion);
-  const std::vector<Header> headers{{"h", kNull}};
-  CHECK(producer.send({.payload = "x", .headers = headers}).error().code ==
-        ErrorCode::kUnsupportedVersion);
-  REQUIRE(producer.flush());
-  CHECK(all_payloads(server) == std::vector<std::string>{""});
-}
-
 TEST_CASE("a lost connection loses and doubles nothing, and keeps the order") {
   const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);

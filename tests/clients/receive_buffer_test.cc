@@ -157,16 +157,6 @@ TEST_CASE("an idle worker of a queue gets its job, however long it sleeps betwee
   CHECK(consumer.take() == Ranges{{0, 0}});
 }
 
-TEST_CASE("a server without dead-letter answers gets an unacknowledge, and the flush reports it") {
-  Prefetching consumer({}, {.dead_letters = false});
-  consumer.receive({0, 0});
-  REQUIRE(consumer.take() == Ranges{{0, 0}});
-  consumer.answer(AnswerKind::kDeadLetter, 0);
-  CHECK(consumer.confirm_next().kind == AnswerKind::kUnacknowledge);
-  CHECK(consumer.buffer.flush_answers().error().code == ErrorCode::kUnsupportedVersion);
-  CHECK(consumer.buffer.flush_answers().has_value());
-}
-
 TEST_CASE("a message that comes once more before its answer is not handed out again after it") {
   Receiving consumer;
   consumer.receive({0, 3});

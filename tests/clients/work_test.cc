@@ -5,7 +5,6 @@
 #include <atomic>
 #include <stdexcept>
 
-#include "protocol/frame/abilities.h"
 #include "protocol/net/threads.h"
 #include "tests/clients/client_setup.h"
 
@@ -14,8 +13,7 @@ namespace {
 
 // A queue with one partition and four jobs, whose server accepts every claim.
 struct WorkSetup {
-  explicit WorkSetup(std::uint64_t abilities = kKnowsQueues | kKnowsWorkers) {
-    server.on([&] { server.abilities = abilities; });
+  WorkSetup() {
     server.intercept([this](test::FakeServer::Session& session, const protocol::Frame& frame) {
       return serve(session, frame);
     });
@@ -100,15 +98,6 @@ Outcome fail_when_cancelled(const std::stop_token& cancelled) {
 }
 
 }  // namespace
-
-TEST_CASE("work fails if the server does not support workers") {
-  WorkSetup setup(kKnowsQueues);
-  const Status worked =
-      setup.client->work({.topic = "t", .subscription = "s"}, {},
-                         [](Job&, const std::stop_token&) { return Outcome::done(); });
-  REQUIRE_FALSE(worked);
-  CHECK(worked.error().code == ErrorCode::kUnsupportedVersion);
-}
 
 TEST_CASE("work responds to each outcome, and reports every failure including an exception") {
   WorkSetup setup;

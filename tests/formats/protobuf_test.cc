@@ -130,14 +130,12 @@ TEST_CASE("protobuf: what only Confluent accepts can be used") {
        R"({"a":"X","b":"X"})"}};
   for (const auto& [text, json] : cases) {
     const auto schema = parsed(proto3(text), money);
-    CHECK(schema->needs_repairs());
     CHECK(schema->normalized_text() == proto3(text));
     CHECK(parsed("/**/ " + proto3(text), money)->identity() == schema->identity());
     CHECK(round_trip(schema, json) == json);
     CHECK(round_trip(parsed(schema->serialized(), money), json) == json);
   }
   CHECK(parsed("option (o) = [1];")->identity() != parsed("option (o) = [2];")->identity());
-  CHECK_FALSE(parsed("message M {}")->needs_repairs());
   check_invalid(proto3("message M { bool a = 1; bool a = 2; }"), "M.a");
 }
 

@@ -21,16 +21,4 @@ TEST_CASE("the cause of an error arrives whatever its message says") {
   CHECK(received_cause(ErrorCode::kNodeConflict, "new wording") == ErrorCause::kUnspecified);
 }
 
-TEST_CASE("the errors of a released server have their causes") {
-  CHECK(received_cause(ErrorCode::kNodeConflict, "node 4 was removed from the cluster") ==
-        ErrorCause::kNodeRemoved);
-  CHECK(received_cause(ErrorCode::kUnauthorized, "this node requires authentication") ==
-        ErrorCause::kAnonymousForbidden);
-  CHECK(
-      received_cause(ErrorCode::kTimedOut, "the change may or may not take effect: no response") ==
-      ErrorCause::kUnknownOutcome);
-  CHECK(received_cause(ErrorCode::kUnknownKey, "key x was removed from the cluster") ==
-        ErrorCause::kUnspecified);
-}
-
 }  // namespace andyx::link::reply_test

@@ -52,17 +52,6 @@ TEST_CASE("an unavailable schema fails the command and is not remembered as miss
   CHECK(decoder.shown().empty());
 }
 
-TEST_CASE("a search works without a registry, but --decode does not") {
-  FakeRegistry registry;
-  registry.otherwise = fail(ErrorCode::kUnsupportedVersion, "too old");
-  const std::string payload = formats::id_prefix(7) + "text";
-  MessageDecoder decoder = registry.decoder(Purpose::kSearch);
-  for (int i = 0; i < 2; ++i) CHECK(decoder.decode("orders", {.payload = payload}));
-  CHECK(std::string(decoder.readable({.payload = payload}).payload) == payload);
-  CHECK(registry.targets.size() == 1);
-  CHECK(!registry.decoder(Purpose::kShow).decode("orders", {.payload = payload}));
-}
-
 TEST_CASE("a search of binary payloads does not send a request for each message") {
   FakeRegistry registry;
   registry.responses["/schemas?deleted=true&offset=0&limit=1000"] =

@@ -3,7 +3,6 @@
 
 #include "clients/text/show.h"
 #include "clients/text/show_text.h"
-#include "protocol/base/drain_note.h"
 #include "protocol/base/try.h"
 #include "tools/cli/cluster_wait.h"
 #include "tools/cli/confirmation.h"
@@ -78,11 +77,6 @@ std::string note_of(Session& session, NodeId node) {
 // Returns whether the drain cannot finish until an operator intervenes.
 bool is_drain_blocked(Session& session, NodeId node, const std::string& note) {
   if (note.empty()) return false;
-  const auto cluster = session.client.admin().cluster_status();
-  // Below this level, the controller can be older than 0.7.0, and then sends only the note.
-  constexpr std::uint32_t kLevelWithProblems = 5;
-  if (!cluster || cluster->feature_level < kLevelWithProblems)
-    return note.starts_with(kDrainBlockedNote);
   const auto listing = session.client.admin().problems();
   return listing && std::ranges::any_of(listing->problems, [node](const client::ProblemInfo& one) {
            return one.code == "drain_blocked" && std::ranges::count(one.nodes, node) > 0;
@@ -205,14 +199,6 @@ Outcome run_cluster_demote(Session& session, const ClusterDemote& command) {
 
 Outcome run_command(Session& session, const ClusterReplace& command) {
   client::Admin admin = session.client.admin();
-  // A server before 0.3.0 closes the connection instead of rejecting the request.
-  const auto cluster = admin.cluster_status();
-  if (!cluster) return std::unexpected(cluster.error());
-  if (cluster->feature_level == 0) {
-    return fail(ErrorCode::kUnsupportedVersion,
-                "replacing a disk needs feature level 1, but the cluster is at level 0",
-                "Upgrade all nodes, or drain and remove the node and add one with a new id.");
-  }
   const Status checked = admin.node_replace(command.node, false);
   const bool lossy = !checked && checked.error().code == ErrorCode::kDataLoss;
   if (!checked && !(lossy && command.accept_data_loss)) return std::unexpected(checked.error());

@@ -76,23 +76,6 @@ bool has_backoff(const Consume& command, const client::SubscriptionInfo* existin
   return command.type == client::SubscriptionType::kQueue;
 }
 
-// Servers before 0.3.0 cannot fill in an omitted type or mode, so these come from `existing` then.
-Result<client::Consumer> subscribe(client::Client& client, client::ConsumerOptions options,
-                                   const client::SubscriptionInfo* existing) {
-  auto consumer = client.subscribe(options);
-  if (consumer || existing == nullptr || (options.type.is_set() && options.mode.is_set()))
-    return consumer;
-  const ErrorCode code = consumer.error().code;
-  if (code != ErrorCode::kSubscriptionConflict && code != ErrorCode::kBadArgument) return consumer;
-  if (!options.type.is_set()) {
-    options.type = existing->type;
-    options.key_ordered = options.key_ordered || existing->key_ordered;
-  }
-  if (!options.mode.is_set() && options.type != client::SubscriptionType::kQueue)
-    options.mode = existing->mode;
-  return client.subscribe(std::move(options));
-}
-
 Consume after_waiting_for_topic(Session& session, Consume command) {
   print_note("waiting for the topic " + command.topic + " to be created");
   const auto is_missing = [](const Result<client::TopicInfo>& topic) {
@@ -502,19 +485,14 @@ Outcome run_command(Session& session, const Consume& command) {
   const client::ConsumerOptions options = consumer_options(session, command, type);
   if (wants_worker(command, type)) {
     const auto worker = open_worker(session, command, options);
-    if (worker) {
-      if (existing || missing) tell_start(command, !missing);
-      return run_worker(session, command, **worker, has_backoff(command, info));
-    }
-    if (worker.error().code != ErrorCode::kUnsupportedVersion)
-      return std::unexpected(tell_of_types(worker.error(), command, type));
+    if (!worker) return std::unexpected(tell_of_types(worker.error(), command, type));
+    if (existing || missing) tell_start(command, !missing);
+    return run_worker(session, command, **worker, has_backoff(command, info));
   }
-  auto consumer = subscribe(session.client, options, info);
+  auto consumer = session.client.subscribe(options);
   if (!consumer) return std::unexpected(tell_of_types(consumer.error(), command, type));
   if (existing || missing) tell_start(command, !missing);
-  if (command.concurrency > 1)
-    print_note(
-        "--concurrency is ignored, because it requires a queue and a cluster of version 0.7.0 or later");
+  if (command.concurrency > 1) print_note("--concurrency is ignored, because it requires a queue");
   Consuming consuming(session, *consumer, command, type == client::SubscriptionType::kQueue,
                       has_backoff(command, info));
   const Outcome consumed = consuming.run();

@@ -10,8 +10,7 @@
 
 namespace andyx::cli {
 
-// Attaches a worker whose consumer has these options. Fails with kUnsupportedVersion if the cluster
-// does not support workers.
+// Attaches a worker whose consumer has these options.
 Result<std::unique_ptr<client::Worker>> open_worker(Session& session, const Consume& command,
                                                     client::ConsumerOptions options);
 

@@ -120,7 +120,6 @@ Outcome run_command(Session& session, const DeadRedrive& command) {
       session.client, {.topic = command.topic,
                        .subscription = command.subscription,
                        .count = command.count,
-                       .timeout_ms = session.options.timeout_ms,
                        .ids = command.ids.empty() ? std::nullopt : std::optional(command.ids),
                        .only_failed_subscription = command.only_failed_subscription});
   if (session.json())

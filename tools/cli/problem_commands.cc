@@ -73,7 +73,7 @@ std::string with_problems(Session& session, const DescribedSubject& subject, Jso
              (!subject.subscription.empty() && !one.subscription.empty() &&
               one.subscription != subject.subscription);
     });
-  } else if (listing.error().code != ErrorCode::kUnsupportedVersion) {
+  } else {
     print_note("could not list the problems: " + listing.error().message);
   }
   if (!session.json())

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "clients/cpp/src/abilities.h"
 #include "protocol/base/try.h"
 #include "protocol/http/url.h"
 #include "protocol/text/encodings.h"
@@ -185,7 +184,6 @@ Result<std::shared_ptr<Clusters>> open_clusters(Options options, bool is_service
   auto clusters =
       std::make_shared<Clusters>(std::move(options), std::move(*client), std::move(seeds),
                                  std::move(*access), std::move(*own_id));
-  ANDYX_TRY(client::require_ability(*clusters->target, kKnowsMirroring, "mirroring", "0.5.0"));
   // Only a new copy and an export need all names, and they ask again.
   static_cast<void>(clusters->learn_names());
   if (!is_service) ANDYX_TRY(clusters->source.refresh());

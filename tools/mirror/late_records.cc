@@ -29,11 +29,8 @@ struct LateAppender {
   }
 
   Status store_note() {
-    Status done = call_one(*clusters.target, note_call(topic.id, range.partition, partition.main,
-                                                       {.note_version = version++}, note, true));
-    if (done || done.error().code != ErrorCode::kProducerFenced) return done;
-    return fail(ErrorCode::kUnsupportedVersion, "its main is older than version 0.6.0",
-                "Upgrade this cluster.");
+    return call_one(*clusters.target, note_call(topic.id, range.partition, partition.main,
+                                                {.note_version = version++}, note, true));
   }
 
   Status find_stored() {

@@ -108,10 +108,6 @@ class Mover {
   }
 
   Result<MoveResult> promote() {
-    constexpr std::uint32_t kRetentionStartLevel = 4;
-    const auto cluster = client_.admin().cluster_status();
-    ANDYX_TRY(cluster);
-    has_retention_start_ = cluster->feature_level >= kRetentionStartLevel;
     selection_.stable = !options_.dry_run;
     ANDYX_TRY(clusters_.retry([this] { return options_.dry_run ? check(true) : end_copies(); }));
     if (options_.dry_run)
@@ -249,10 +245,6 @@ class Mover {
         result_.obstacles.push_back({reasons::kStricterPolicy, name,
                                      "a value that was set here deletes the records of " + name +
                                          " sooner than the source does"});
-      if (!has_retention_start_ && !options_.losses({{path, planned->change}}).empty())
-        result_.obstacles.push_back(
-            {reasons::kRetentionDeletes, name,
-             "the policy of " + name + " would delete records that the source still has"});
     }
     return {};
   }
@@ -340,7 +332,7 @@ class Mover {
   Status complete_topics() {
     std::vector<TargetCall> calls;
     for (const TopicSurvey& topic : topics_) {
-      if (has_retention_start_ && topic.facts.read_only && topic.facts.has_messages)
+      if (topic.facts.read_only && topic.facts.has_messages)
         calls.push_back(settings_call(topic.path, {retention_start()}));
       for (const PartitionSurvey& each : topic.partitions)
         if (each.start_to_follow() > 0)
@@ -355,8 +347,7 @@ class Mover {
 
   void describe_deletions() {
     CopiedPolicies policies = policies_of(clusters_, settings_);
-    for (auto& [path, policy] : policies)
-      if (has_retention_start_) policy.settings.push_back(retention_start());
+    for (auto& [path, policy] : policies) policy.settings.push_back(retention_start());
     result_.deletions = options_.losses(policies);
     for (const TopicSurvey& topic : topics_) {
       for (const PartitionSurvey& each : topic.partitions)
@@ -371,7 +362,7 @@ class Mover {
   client::Client& client_;
   const MoveOptions& options_;
   GroupSelection selection_;
-  bool has_retention_start_ = false, has_copied_settings_ = false;
+  bool has_copied_settings_ = false;
   // The stable offsets that were read first after the groups include their applications' output.
   std::map<std::pair<std::string, std::uint32_t>, Offset> goals_;
   // These are from the last check.

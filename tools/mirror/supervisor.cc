@@ -363,10 +363,8 @@ class Supervisor {
       }
     }
     call_all(*clusters_.target, first);
-    // Servers before 0.6.0 reject a note for a writable topic.
     for (const TargetCall& call : first)
-      if (!call.status && call.status.error().code != ErrorCode::kProducerFenced &&
-          call.status.error().code != ErrorCode::kTopicExists)
+      if (!call.status && call.status.error().code != ErrorCode::kTopicExists)
         board_.log_error(call.status.error());
     // A new topic is surveyed first, because another client may have created it.
     for (const TopicSurvey* topic : adopted) board_.request_check(topic->name);

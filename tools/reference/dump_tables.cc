@@ -79,7 +79,6 @@ Json settings() {
                     {"values", values_of(key)},
                     {"lowest_scope", level_name(key.settable)},
                     {"default", key.default_value},
-                    {"feature_level", key.needs},
                     {"help", key.help}});
   }
   return rows;

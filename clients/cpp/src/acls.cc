@@ -1,6 +1,5 @@
 #include "andyx/acls.h"
 #include "andyx/client.h"
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/ask.h"
 
 namespace andyx::client {
@@ -21,11 +20,7 @@ struct AclPage {
 
 Result<AclPage> ask_acls(ClientImpl& client, const std::string& name_space, const Fill& fill,
                          Repeat repeat) {
-  Status possible = check_namespace(name_space);
-  if (possible)
-    possible =
-        require_ability(client, kKnowsFiltersAndGroups, "managing ACLs without a Kafka client");
-  if (!possible) return std::unexpected(possible.error());
+  ANDYX_TRY(check_namespace(name_space));
   return ask<AclPage>(client, 0, fill, repeat, [](const ReplyFrame& reply) -> Result<AclPage> {
     const auto* body = reply.frame->body_as_AclReply();
     if (body == nullptr) return unexpected_response("a request for ACLs");

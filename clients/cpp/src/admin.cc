@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/ask.h"
 #include "clients/cpp/src/wire_type.h"
 #include "protocol/base/names.h"
@@ -52,26 +51,6 @@ Result<Page<ProducerInfo>> producers_of(const ReplyFrame& reply) {
   return page;
 }
 
-Status require_controls(ClientImpl& client, const std::string& feature) {
-  return require_ability(client, kKnowsDeliveryControls, feature, "0.5.0");
-}
-
-// Values that turn nothing on are accepted, so that reported settings can be sent to an older
-// server.
-Status require_support(ClientImpl& client, const DeliverySettings& settings) {
-  if (settings.max_rate.value_or(0) > 0 || settings.max_age_ms.value_or(0) > 0 ||
-      settings.dead_letter_expired.value_or(false))
-    return require_controls(client, "a rate limit or expiry on a subscription");
-  if (settings.max_unconfirmed_acks.value_or(0) > 0) {
-    return require_ability(client, kKnowsUnconfirmedAcks,
-                           "a subscription's limit of unconfirmed acknowledgements", "0.5.0");
-  }
-  if (settings.where.value_or("").empty() && settings.key.value_or("").empty() &&
-      settings.delete_after_idle_ms.value_or(0) == 0)
-    return {};
-  return require_filter_support(client);
-}
-
 bool is_specified(const DeliverySettings& settings) {
   return settings.ack_timeout_ms || settings.max_deliveries || settings.backoff_ms ||
          settings.max_backoff_ms || settings.where || settings.key ||
@@ -111,7 +90,6 @@ Result<SubscriptionInfo> change_pause(ClientImpl& client, const std::string& top
                                       std::uint64_t duration_ms) {
   const auto path = path_of(topic);
   ANDYX_TRY(path);
-  ANDYX_TRY(require_controls(client, "pausing a subscription"));
   const auto fill = [path = *path, name, change,
                      duration_ms](flatbuffers::FlatBufferBuilder& builder) {
     const auto topic_text = builder.CreateString(path);
@@ -272,10 +250,6 @@ constexpr int kBackupAttempts = 10;  // another backup may come in between, or a
 Result<TopicInfo> Admin::create_topic(const std::string& topic, const TopicSpec& spec) {
   const auto path = path_of(topic);
   if (!path) return std::unexpected(path.error());
-  if (spec.compacted) {
-    if (auto able = require_queue_support(*impl_, "compaction"); !able)
-      return std::unexpected(able.error());
-  }
   return ask_one<TopicInfo>(*impl_,
                             request(protocol::CreateTopicCreate, *path, spec.partitions,
                                     spec.replication_factor, spec.async, spec.compacted),
@@ -328,7 +302,6 @@ Status Admin::purge_topic(const std::string& topic, Start before, std::int32_t p
 Status Admin::cancel_message(const std::string& topic, std::uint32_t partition, Offset offset) {
   const auto path = path_of(topic);
   ANDYX_TRY(path);
-  ANDYX_TRY(require_controls(*impl_, "cancelling a message"));
   return ask_done(*impl_, request(protocol::CreateTopicCancel, *path, partition, offset),
                   Repeat::kYes);
 }
@@ -336,8 +309,6 @@ Status Admin::cancel_message(const std::string& topic, std::uint32_t partition, 
 Result<CompactionStatus> Admin::compact_topic(const std::string& topic, std::int32_t partition) {
   const auto path = path_of(topic);
   if (!path) return std::unexpected(path.error());
-  if (auto able = require_queue_support(*impl_, "compaction"); !able)
-    return std::unexpected(able.error());
   return ask<CompactionStatus>(*impl_, 0, request(protocol::CreateTopicCompact, *path, partition),
                                Repeat::kYes, compaction_status_in);
 }
@@ -346,8 +317,6 @@ Result<CompactionStatus> Admin::compaction_status(const std::string& topic,
                                                   std::int32_t partition) {
   const auto path = path_of(topic);
   if (!path) return std::unexpected(path.error());
-  if (auto able = require_queue_support(*impl_, "compaction"); !able)
-    return std::unexpected(able.error());
   return ask<CompactionStatus>(*impl_, 0,
                                request(protocol::CreateCompactionStatus, *path, partition),
                                Repeat::kYes, compaction_status_in);
@@ -361,12 +330,6 @@ Result<SubscriptionInfo> Admin::create_subscription(const std::string& topic,
   const auto path = path_of(topic);
   if (!path) return std::unexpected(path.error());
   const bool queue = spec.type == SubscriptionType::kQueue;
-  if (queue || is_specified(spec.delivery)) {
-    if (auto able = require_queue_support(*impl_, "queues or delivery settings"); !able)
-      return std::unexpected(able.error());
-  }
-  if (auto able = require_support(*impl_, spec.delivery); !able)
-    return std::unexpected(able.error());
   const auto fill = [path = *path, name, spec, queue](flatbuffers::FlatBufferBuilder& builder) {
     const auto start = start_of(spec.start);
     const auto delivery = settings_in(builder, spec.delivery);
@@ -384,10 +347,6 @@ Result<SubscriptionInfo> Admin::alter_subscription(const std::string& topic,
                                                    const SubscriptionChange& change) {
   const auto path = path_of(topic);
   if (!path) return std::unexpected(path.error());
-  if (auto able = require_queue_support(*impl_, "altering a subscription"); !able)
-    return std::unexpected(able.error());
-  if (auto able = require_support(*impl_, change.delivery); !able)
-    return std::unexpected(able.error());
   const auto fill = [path = *path, name, change](flatbuffers::FlatBufferBuilder& builder) {
     const auto delivery = settings_in(builder, change.delivery);
     const auto topic_text = builder.CreateString(path);
@@ -549,12 +508,8 @@ Result<NodeDiagnostics> Admin::node_diagnostics() {
   const auto convert = [](const ReplyFrame& reply) -> Result<NodeDiagnostics> {
     const auto* body = reply.frame->body_as_NodeStatusReply();
     if (body == nullptr) return unexpected_response("a node status request");
-    if (body->configuration() == nullptr || body->metrics() == nullptr) {
-      return fail(ErrorCode::kUnsupportedVersion,
-                  "the node is too old to report its configuration and metrics",
-                  "Upgrade the node to version 0.3.0 or later.");
-    }
-    return NodeDiagnostics{body->configuration()->str(), body->metrics()->str()};
+    return NodeDiagnostics{flatbuffers::GetString(body->configuration()),
+                           flatbuffers::GetString(body->metrics())};
   };
   return ask<NodeDiagnostics>(*impl_, 0, request(protocol::CreateNodeStatus, true), Repeat::kYes,
                               convert);
@@ -588,17 +543,14 @@ Status Admin::node_drain(NodeId node, bool on) {
 
 Status Admin::node_demote(NodeId node, bool on) {
   if (node == 0) return fail(ErrorCode::kBadArgument, "0 is not a valid node id");
-  ANDYX_TRY(require_ability(*impl_, kDemotesNodes, "demoting a node", "0.7.0"));
   return ask_done(*impl_, request(protocol::CreateNodeDemote, node, on), Repeat::kYes);
 }
 
 Status Admin::set_automatic_demotion(bool on) {
-  ANDYX_TRY(require_ability(*impl_, kDemotesNodes, "automatic demotion", "0.7.0"));
   return ask_done(*impl_, request(protocol::CreateNodeDemote, NodeId{0}, on), Repeat::kYes);
 }
 
 Status Admin::finish_upgrade() {
-  ANDYX_TRY(require_ability(*impl_, kFinishesUpgrades, "finishing an upgrade", "0.6.0"));
   return ask_done(*impl_, request(protocol::CreateUpgradeFinish), Repeat::kYes);
 }
 
@@ -613,11 +565,6 @@ Status Admin::balance_pause(bool paused) {
 }
 
 Status Admin::set_move_rate(std::uint64_t bytes_per_second) {
-  // An older server would ignore the rate, and resume balancing.
-  const auto status = cluster_status();
-  if (!status) return std::unexpected(status.error());
-  if (status->feature_level < 2)
-    return fail(ErrorCode::kUnsupportedVersion, "a move rate requires version 0.4.0 on all nodes");
   const auto rate = static_cast<std::int64_t>(std::min<std::uint64_t>(bytes_per_second, INT64_MAX));
   return ask_done(*impl_, request(protocol::CreateBalancePause, false, rate), Repeat::kYes);
 }
@@ -626,8 +573,6 @@ Result<DiskResult> Admin::disk_command(NodeId node, const DiskCommand& command) 
   constexpr std::uint32_t kOpenDiskMs = 120'000;
   const auto path = command.topic.empty() ? Result<std::string>("") : placed_path_of(command.topic);
   if (!path) return std::unexpected(path.error());
-  if (auto able = require_ability(*impl_, kAnswersDiskCommands, "disk commands", "0.5.0"); !able)
-    return std::unexpected(able.error());
   return ask<DiskResult>(
       *impl_, 0,
       request(protocol::CreateDiskCommand, node, static_cast<protocol::DiskAction>(command.action),
@@ -636,13 +581,11 @@ Result<DiskResult> Admin::disk_command(NodeId node, const DiskCommand& command) 
 }
 
 Result<ErasureStatus> Admin::erase_deleted(NodeId node) {
-  if (auto able = require_erasure_support(*impl_); !able) return std::unexpected(able.error());
   return ask<ErasureStatus>(*impl_, 0, request(protocol::CreateClusterErase, node), Repeat::kYes,
                             erasure_status_in);
 }
 
 Result<ErasureStatus> Admin::erasure_status(NodeId node) {
-  if (auto able = require_erasure_support(*impl_); !able) return std::unexpected(able.error());
   return ask<ErasureStatus>(*impl_, 0, request(protocol::CreateErasureStatus, node), Repeat::kYes,
                             erasure_status_in);
 }

@@ -89,7 +89,7 @@ ClusterNode cluster_node(const protocol::ClusterNode& in) {
           .note = text(in.note()),
           .zone = text(in.zone()),
           .server_version = text(in.server_version()),
-          // The version is absent if the node has not reported, and empty if it predates 0.3.0.
+          // The version is absent if the node has not reported.
           .feature_level =
               in.server_version() == nullptr ? std::nullopt : std::optional(in.feature_level()),
           .verdict = text(in.verdict()),
@@ -246,7 +246,6 @@ ErasureStatus erasure_status_of(const protocol::ErasureReply& in) {
 }
 
 DeliverySettings delivery_settings(const protocol::DeliverySettings* in) {
-  // Servers before 0.3.0 report none, and have all of them off.
   const auto value = [in](std::int64_t (protocol::DeliverySettings::*field)() const) {
     return in == nullptr ? 0U
                          : static_cast<std::uint32_t>(std::max<std::int64_t>((in->*field)(), 0));
@@ -340,9 +339,6 @@ ClusterStatus cluster_status_of(const protocol::ClusterStatusReply& in) {
                     .automatic_demotion = in.automatic_demotion()};
   if (in.notes() != nullptr) {
     for (const flatbuffers::String* note : *in.notes()) out.notes.push_back(note->str());
-  } else {  // the response comes from a server before 0.3.0
-    if (!out.note.empty()) out.notes = {out.note};
-    out.healthy = out.status == "online";
   }
   return out;
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/admin_values.h"
 #include "clients/cpp/src/request.h"
 #include "clients/cpp/src/wire_type.h"
@@ -29,10 +28,7 @@ Attachment::Assignment assignment_of(const Body& body) {
   return assignment;
 }
 
-// Servers before 0.3.0 do not describe the subscription, but accept only a consumer that matches
-// it.
-SubscriptionKind kind_of(const protocol::SubscribeReply& reply, const ConsumerOptions& options) {
-  if (!reply.described()) return {options.type, options.mode, options.key_ordered};
+SubscriptionKind kind_of(const protocol::SubscribeReply& reply) {
   return {type_in(reply), static_cast<SubscriptionMode>(reply.mode()), reply.key_ordered()};
 }
 
@@ -66,32 +62,20 @@ void Attachment::attach() {
         if (attempt_ != attempt) return;
         if (!topic) return failed(topic.error(), topic.error().retriable());
         owner_.learned(*topic);
-        options_.type == SubscriptionType::kQueue ? subscribe_if_supported() : subscribe();
-      });
-}
-
-// An older server would create a plain shared subscription instead of a queue.
-void Attachment::subscribe_if_supported() {
-  ask_has_ability(
-      client_, is_worker_ ? kKnowsWorkers : kKnowsQueues,
-      [this, keep = owner_.keep_alive(), attempt = attempt_](const Result<bool>& supported) {
-        if (attempt_ != attempt) return;
-        if (!supported) return failed(supported.error(), supported.error().retriable());
-        if (*supported) return subscribe();
-        failed((is_worker_ ? workers_unsupported() : server_too_old("queues")).error(), false);
+        subscribe();
       });
 }
 
 void Attachment::subscribe() {
-  const bool queue = options_.type == SubscriptionType::kQueue;
+  const SubscriptionKind wanted = requested_kind(options_);
+  const bool queue = wanted.type == SubscriptionType::kQueue;
   // Together with `queue`, this adopts only the key ordering.
-  const bool adopts_type = !options_.type.is_set() || is_worker_;
-  auto fill =
-      request(protocol::CreateSubscribe, topic_, options_.subscription, wire_type(options_.type),
-              wire_mode(options_.type, options_.mode), start_of(options_.start),
-              options_.create && !no_recreate_, name_, session_, options_.priority,
-              options_.key_ordered, options_.take_over && !completed_, queue, adopts_type,
-              !options_.mode.is_set() && !queue, options_.delete_after_idle_ms);
+  const bool adopts_type = !options_.type || is_worker_;
+  auto fill = request(protocol::CreateSubscribe, topic_, options_.subscription,
+                      wire_type(wanted.type), wire_mode(wanted.type, wanted.mode),
+                      start_of(options_.start), options_.create && !no_recreate_, name_, session_,
+                      options_.priority, options_.key_ordered, options_.take_over && !completed_,
+                      queue, adopts_type, !options_.mode && !queue, options_.delete_after_idle_ms);
   client_.cluster().call(coordinator_node_, std::move(fill), Cluster::Repeat::kYes,
                          [this, keep = owner_.keep_alive(), attempt = attempt_,
                           sent_ms = ReceiveBuffer::clock_ms()](const Reply& reply) {
@@ -116,15 +100,11 @@ void Attachment::subscribed(NodeLink& coordinator, const protocol::SubscribeRepl
   coordinator_->add_attachment(subscription_id_, epoch_, this);
   links_.add(*coordinator_);
   failures_ = 0;
-  if (options_.type == SubscriptionType::kQueue && !reply.queue()) {  // behind a newer proxy
-    detach([] {});
-    return owner_.stop(server_too_old("queues").error());
-  }
   session_timeout_ms_ =
       reply.session_timeout_ms() > 0 ? reply.session_timeout_ms() : limits::kConsumerSessionMs;
   const auto every_ms = std::max<std::uint64_t>(session_timeout_ms_ / kSignsOfLifePerSession, 1);
   ping_timer_->start(every_ms, every_ms, [this] { ping(); });
-  owner_.attached(topic_id_, kind_of(reply, options_));
+  owner_.attached(topic_id_, kind_of(reply));
   owner_.lease_renewed(coordinator, sent_ms + lease_ms());
   // After a slow response, the lease would expire before the first regular ping.
   if (ReceiveBuffer::clock_ms() + every_ms >= sent_ms + lease_ms()) ping();

@@ -60,7 +60,6 @@ class Attachment final : public AttachmentSink {
 
  private:
   void attach();
-  void subscribe_if_supported();
   void subscribe();
   void subscribed(NodeLink& coordinator, const protocol::SubscribeReply& reply,
                   std::uint64_t sent_ms);

@@ -1,6 +1,5 @@
 // The calls of Admin for backups in the object store.
 #include "andyx/admin.h"
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/ask.h"
 #include "protocol/base/try.h"
 
@@ -10,7 +9,6 @@ namespace {
 template <typename T>
 Result<T> ask_about_backups(ClientImpl& client, Fill fill, Repeat repeat,
                             T (*decode)(const protocol::BackupReply&), std::uint32_t extra_ms = 0) {
-  ANDYX_TRY(require_ability(client, kKnowsBackups, "backups"));
   const auto convert = [decode](const ReplyFrame& reply) -> Result<T> {
     const auto* in = reply.frame->body_as_BackupReply();
     if (in == nullptr) return unexpected_response("a backup request");
@@ -27,15 +25,11 @@ Result<BackupStatus> Admin::request_backup(bool take_over) {
 }
 
 Result<BackupVerification> Admin::request_backup_verification() {
-  ANDYX_TRY(require_ability(*impl_, kVerifiesBackups, "verifying backups on request", "0.6.0"));
   const auto status = ask_about_backups(*impl_, request(protocol::CreateBackupCreate, false, true),
                                         Repeat::kYes, backup_status_of);
   ANDYX_TRY(status);
   if (status->verification) return *status->verification;
-  // The client has reconnected to an older node since the check.
-  return fail(ErrorCode::kUnsupportedVersion,
-              "an older node has requested a backup instead of a verification",
-              "Upgrade all nodes of the cluster to version 0.6.0 or later.");
+  return invalid_response("does not describe the verification");
 }
 
 Result<BackupStatus> Admin::backup_status() {

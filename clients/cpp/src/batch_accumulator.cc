@@ -33,10 +33,6 @@ std::size_t max_grown_bytes(const ProducerOptions& options, const SendWindow& wi
 
 std::int64_t steady_us() { return static_cast<std::int64_t>(net::monotonic_ns() / 1'000); }
 
-bool has_nulls(const OutMessage& message) {
-  return is_null(message.payload) || std::ranges::any_of(message.headers, is_null, &Header::value);
-}
-
 }  // namespace
 
 BatchAccumulator::BatchAccumulator(const ProducerOptions& options, std::string topic, Owner& owner)
@@ -113,8 +109,6 @@ Status BatchAccumulator::add_and_decide(std::unique_lock<std::mutex>& lock,
     if (auto admitted = admit(lock, when_full); !admitted) return admitted;
   }
   if (auto fits = check_size(record, max_message_bytes_); !fits) return fits;
-  if (!accepts_nulls_ && has_nulls(message))
-    return server_too_old("null payloads and null header values");
   const auto partition = partition_for(message);
   if (!partition) return std::unexpected(partition.error());
   auto& slot = slots_[*partition];
@@ -368,10 +362,9 @@ void BatchAccumulator::set_max_message_bytes(std::uint64_t bytes) {
   max_message_bytes_ = bytes == 0 ? kAnySize : bytes;
 }
 
-void BatchAccumulator::set_topic_features(batch::Partitioner partitioner, bool accepts_nulls) {
+void BatchAccumulator::set_partitioner(batch::Partitioner partitioner) {
   std::lock_guard lock(mutex_);
   partitioner_ = partitioner;
-  accepts_nulls_ = accepts_nulls;
 }
 
 std::uint32_t BatchAccumulator::linger_ms() const {

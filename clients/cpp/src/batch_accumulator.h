@@ -53,7 +53,7 @@ class BatchAccumulator {
   // Partitions that came into being, whose first batches get `first`.
   void grow(std::size_t partitions, const batch::ProducerStamp& first, std::uint32_t random);
   void set_max_message_bytes(std::uint64_t bytes);  // of the topic; 0: not known
-  void set_topic_features(batch::Partitioner partitioner, bool accepts_nulls);
+  void set_partitioner(batch::Partitioner partitioner);
   // Returns how long a linger that begins now lasts.
   std::uint32_t linger_ms() const;
   void linger_is_over();
@@ -141,7 +141,6 @@ class BatchAccumulator {
   static constexpr std::uint64_t kAnySize = ~std::uint64_t{0};
   std::uint64_t max_message_bytes_ = kAnySize;
   batch::Partitioner partitioner_ = batch::Partitioner::kXxh3;
-  bool accepts_nulls_ = false;
 };
 
 }  // namespace andyx::client

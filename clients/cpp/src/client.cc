@@ -8,7 +8,6 @@
 #include <string_view>
 #include <utility>
 
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/client_impl.h"
 #include "clients/cpp/src/consumer_impl.h"
 #include "clients/cpp/src/key_router.h"
@@ -202,9 +201,6 @@ Result<Producer> Client::producer(ProducerOptions options) {
 
 Result<Consumer> Client::subscribe(ConsumerOptions options) {
   constexpr std::uint32_t kTopicPollMs = 250;
-  if (options.delete_after_idle_ms != 0) {
-    if (auto able = require_filter_support(*impl_); !able) return std::unexpected(able.error());
-  }
   const std::uint64_t until_ns =
       net::monotonic_ns() + std::uint64_t{options.wait_for_topic_ms} * 1'000'000;
   while (net::monotonic_ns() < until_ns) {

@@ -50,23 +50,6 @@ inline std::unexpected<Error> missing_from_delivery(std::uint32_t partition, std
                                         " is missing from the batches that the server delivered");
 }
 
-// `feature` completes "the server does not support".
-inline std::unexpected<Error> server_too_old(const std::string& feature) {
-  return fail(ErrorCode::kUnsupportedVersion, "the server does not support " + feature,
-              "Upgrade all nodes of the cluster to version 0.3.0 or later.");
-}
-
-inline std::unexpected<Error> keys_unsupported() {
-  return fail(ErrorCode::kUnsupportedVersion,
-              "the cluster does not support key lookups, conditional writes or outputs",
-              "Upgrade all nodes, and start or remove those that are offline.");
-}
-
-inline std::unexpected<Error> workers_unsupported() {
-  return fail(ErrorCode::kUnsupportedVersion, "the server does not support the call work",
-              "Upgrade all nodes of the cluster to version 0.7.0 or later, or use a consumer.");
-}
-
 // Reports a response that violates the protocol. `fault` completes "the server's response".
 inline std::unexpected<Error> invalid_response(const std::string& fault) {
   return fail(ErrorCode::kInternal, "the server's response " + fault,

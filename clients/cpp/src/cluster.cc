@@ -352,7 +352,6 @@ void Cluster::link_up(NodeLink& link) {
   if (const auto* hello = link.hello()) {
     pin_cluster(*hello);
     front_door_ |= hello->front_door();
-    announced_abilities_ |= hello->abilities();
   }
   const auto waiting = calls_where([&](const Call& call) { return call.waits_for(&link); });
   if (control_ == nullptr && &link != avoided_) use(link);
@@ -482,8 +481,6 @@ Result<TopicMetadata> Cluster::topic_of(const protocol::MetadataReply& reply) {
                       .max_message_bytes = answer->max_message_bytes(),
                       .dedup_window_ms = answer->dedup_window_ms(),
                       .partitioner = static_cast<batch::Partitioner>(answer->partitioner()),
-                      .accepts_nulls = answer->accepts_nulls(),
-                      .supports_keys = answer->supports_keys(),
                       .key_index = answer->key_index()};
   topic.partitions.resize(info->partitions()->size());
   for (const auto* partition : *info->partitions()) {

@@ -3,7 +3,6 @@
 // the client.
 #pragma once
 
-#include <atomic>
 #include <map>
 #include <memory>
 #include <optional>
@@ -31,8 +30,6 @@ struct TopicMetadata {
   std::uint64_t max_message_bytes = 0;  // 0: not known
   std::int64_t dedup_window_ms = -1;    // 0: message ids are ignored; -1: not known
   batch::Partitioner partitioner = batch::Partitioner::kXxh3;
-  bool accepts_nulls = false;
-  bool supports_keys = false;
   bool key_index = false;
 };
 
@@ -55,8 +52,6 @@ class Cluster final : private LinkUser {
   // Tries the servers until one completes the handshake. Unless a cluster id is configured, it then
   // checks that the other servers belong to the same cluster. Calls `done` once.
   void start(OnReady done);
-  // Returns true if any node has announced this bit of HelloReply::abilities. Any thread.
-  bool has_announced(std::uint64_t ability) const { return (announced_abilities_ & ability) != 0; }
 
   enum class Repeat { kNo, kYes };  // kNo: not sent again once it may have been received
   // Asks `node`, or any with 0; goes on to the node that kNotMain names, or to any when the one
@@ -153,7 +148,6 @@ class Cluster final : private LinkUser {
   bool asking_for_nodes_ = false;
   // Servers pass on what is for other nodes, which are not connected to directly.
   bool front_door_ = false;
-  std::atomic<std::uint64_t> announced_abilities_{0};
 
   // Where any question goes: the first of those sought that is up. Null: sought.
   NodeLink* control_ = nullptr;

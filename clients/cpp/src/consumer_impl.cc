@@ -35,11 +35,10 @@ Status check(const ConsumerOptions& options) {
                                "at most " + std::to_string(limits::kMaxAckTimeoutMs));
   }
   const bool queue = options.type == SubscriptionType::kQueue;
-  if (options.key_ordered && options.type.is_set() && options.type != SubscriptionType::kShared &&
-      !queue)
+  if (options.key_ordered && options.type && options.type != SubscriptionType::kShared && !queue)
     return fail(ErrorCode::kBadArgument, "only a shared subscription or a queue can be key-ordered",
                 "Use the subscription type shared or queue, or turn key order off.");
-  if (queue && options.mode.is_set() && options.mode == SubscriptionMode::kResilient)
+  if (queue && options.mode == SubscriptionMode::kResilient)
     return fail(ErrorCode::kBadArgument, "a queue cannot have the mode resilient",
                 "Omit the mode. For one message at a time, use the type unique or failover.");
   return {};

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "andyx/client.h"
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/ask.h"
 #include "clients/cpp/src/held_ranges.h"
 #include "protocol/auth/dead_letter_topic.h"
@@ -137,8 +136,7 @@ DeadLetterOutcome resolve(ClientImpl& client, const Admin& admin, const std::str
   const auto search = plan_search(admin, topic, filter);
   if (!search) return {.status = std::unexpected(search.error())};
   DeadLetterOutcome outcome;
-  outcome.status = require_queue_support(client, "redriving or discarding dead letters by request");
-  if (outcome.status) outcome.status = resolve_all(client, *search, filter, how, outcome.count);
+  outcome.status = resolve_all(client, *search, filter, how, outcome.count);
   return outcome;
 }
 
@@ -170,14 +168,7 @@ class DeadLetterListing {
         visit_(visit) {}
 
   Status run() {
-    if (search_.ranges.empty()) return {};
-    const Status supported = require_queue_support(client_, "listing dead letters");
-    for (const DeadLetterRange& range : search_.ranges) {
-      Status listed = supported ? visit_pending(range) : supported;
-      if (!listed && listed.error().code == ErrorCode::kUnsupportedVersion)
-        listed = visit_from_floor(range);
-      if (!listed) return listed;
-    }
+    for (const DeadLetterRange& range : search_.ranges) ANDYX_TRY(visit_pending(range));
     return corrupt_;
   }
 
@@ -191,17 +182,6 @@ class DeadLetterListing {
       if (Status visited = visit_offsets(range.partition, *pending); !visited) return visited;
     }
     return {};
-  }
-
-  // Servers before 0.3.0 report only the oldest dead letter that has not been redriven.
-  Status visit_from_floor(DeadLetterRange range) {
-    const auto handled = admin_.describe_subscription(search_.dead_topic, "andyx.redrive");
-    if (!handled && handled.error().code != ErrorCode::kUnknownSubscription)
-      return std::unexpected(handled.error());
-    if (handled && range.partition < handled->partitions.size())
-      range.offsets.first =
-          std::max(range.offsets.first, handled->partitions[range.partition].floor);
-    return visit_offsets(range.partition, {range.offsets});
   }
 
   Status visit_offsets(std::uint32_t partition, const std::vector<OffsetRange>& ranges) {

@@ -3,22 +3,15 @@
 
 #include "andyx/client.h"
 #include "andyx/groups.h"
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/ask.h"
 
 namespace andyx::client {
 namespace {
 
-Status require_group_support(ClientImpl& client) {
-  return require_ability(client, kKnowsFiltersAndGroups, "managing groups without a Kafka client");
-}
-
-Status check_group_request(ClientImpl& client, const std::string& name_space,
-                           const std::string& id) {
+Status check_group_request(const std::string& name_space, const std::string& id) {
   if (id.empty())
     return fail(ErrorCode::kBadName, "the group id is empty", "Specify the consumer's group.id.");
-  if (Status valid = check_namespace(name_space); !valid) return valid;
-  return require_group_support(client);
+  return check_namespace(name_space);
 }
 
 // Accepts a partial page only if `note` is not null.
@@ -39,7 +32,6 @@ Result<Page<GroupInfo>> ask_groups(ClientImpl& client, const std::string& name_s
 
 Result<std::vector<GroupInfo>> ask_all_groups(ClientImpl& client, const std::string& name_space,
                                               std::string* note, bool configured = false) {
-  ANDYX_TRY(require_group_support(client));
   std::vector<GroupInfo> all;
   for (bool more = true; more;) {
     auto page = ask_groups(client, name_space, {}, all.empty() ? GroupInfo{} : all.back(), note,
@@ -100,7 +92,7 @@ Result<std::vector<GroupInfo>> Groups::list_configured(const std::string& name_s
 }
 
 Result<GroupInfo> Groups::describe(const std::string& name_space, const std::string& id) {
-  if (auto possible = check_group_request(*impl_, name_space, id); !possible)
+  if (auto possible = check_group_request(name_space, id); !possible)
     return std::unexpected(possible.error());
   auto page = ask_groups(*impl_, name_space, id, {}, nullptr);
   if (!page) return std::unexpected(page.error());
@@ -125,7 +117,7 @@ Result<std::map<std::uint32_t, Offset>> Groups::reset(const std::string& name_sp
                                                       const std::string& id,
                                                       const GroupReset& reset) {
   using Offsets = std::map<std::uint32_t, Offset>;
-  if (auto possible = check_group_request(*impl_, name_space, id); !possible)
+  if (auto possible = check_group_request(name_space, id); !possible)
     return std::unexpected(possible.error());
   return ask<Offsets>(
       *impl_, 0,
@@ -144,13 +136,13 @@ Result<std::map<std::uint32_t, Offset>> Groups::reset(const std::string& name_sp
 }
 
 Status Groups::remove(const std::string& name_space, const std::string& id) {
-  if (auto possible = check_group_request(*impl_, name_space, id); !possible) return possible;
+  if (auto possible = check_group_request(name_space, id); !possible) return possible;
   return ask_done(*impl_, request(protocol::CreateKafkaGroupDelete, name_space, id), Repeat::kNo);
 }
 
 Status Groups::alter(const std::string& name_space, const std::string& id,
                      const std::map<std::string, std::string>& configs) {
-  if (auto possible = check_group_request(*impl_, name_space, id); !possible) return possible;
+  if (auto possible = check_group_request(name_space, id); !possible) return possible;
   const auto fill = [=](flatbuffers::FlatBufferBuilder& builder) {
     std::vector<flatbuffers::Offset<protocol::Setting>> settings;
     settings.reserve(configs.size());

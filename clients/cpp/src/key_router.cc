@@ -7,7 +7,6 @@
 #include "clients/cpp/src/request.h"
 #include "protocol/base/backoff.h"
 #include "protocol/base/try.h"
-#include "protocol/frame/abilities.h"
 
 namespace andyx::client {
 namespace {
@@ -25,8 +24,6 @@ constexpr Offset kImpossibleOffset = kKeyPresent - 1;
 
 // Returns the partition of the call, if its topic can accept it.
 Result<std::uint32_t> partition_of_call(const KeyCall& call, const TopicMetadata& topic) {
-  if (!topic.supports_keys && (call.kind == KeyCall::Kind::kRead || call.is_conditional()))
-    return keys_unsupported();
   ANDYX_TRY(call.needs.check(topic));
   const auto count = static_cast<std::uint32_t>(topic.partitions.size());
   if (const auto& chosen = call.options.partition) {
@@ -165,8 +162,6 @@ void KeyRouter::advance(KeyCall& call) {
   call.state = State::kConnecting;
   call.link->add_user(this);
   if (!call.link->up()) return;
-  if ((!writes || call.is_conditional()) && !call.link->has_ability(kKnowsKeys))
-    return finish(call, keys_unsupported().error());
 
   call.state = State::kSent;
   auto on_reply = [this, id = call.id, attempt = call.attempt](Reply reply) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/frame/oldest_release.h"
 #include "protocol/frame/protocol_version.h"
 
 namespace andyx::client {
@@ -64,6 +65,7 @@ frame::Body NodeLink::write_hello(flatbuffers::FlatBufferBuilder& builder) {
   const auto version = builder.CreateString(ANDYX_VERSION);
   const auto cluster = builder.CreateString(options_.cluster_id);
   protocol::HelloBuilder hello(builder);
+  hello.add_min_version(frame::kProtocolVersion);
   hello.add_max_version(frame::kProtocolVersion);
   hello.add_client_name(name);
   hello.add_client_version(version);
@@ -80,6 +82,14 @@ Status NodeLink::hello_answered(ReplyFrame frame) {
     return fail(
         ErrorCode::kUnsupportedVersion,
         address().text() + ": the server's response to the handshake has an unexpected type");
+  }
+  if (const std::string version = flatbuffers::GetString(answer->server_version());
+      frame::is_before_oldest_release(version)) {
+    const std::string required = "version " + std::string(frame::kOldestRelease) + " or later";
+    return fail(ErrorCode::kUnsupportedVersion,
+                address().text() + ": the server has version '" + version +
+                    "', but this client requires " + required,
+                "Upgrade the server to " + required + ".");
   }
   if (auto ours = check_cluster(*answer); !ours) return ours;
   if (users_.empty()) {  // nobody waits any more

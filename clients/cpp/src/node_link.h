@@ -93,9 +93,6 @@ class NodeLink final : public link::RequestLink {
   const protocol::HelloReply* hello() const {
     return hello_.frame ? hello_.frame->body_as_HelloReply() : nullptr;
   }
-  bool has_ability(std::uint64_t ability) const {
-    return hello() != nullptr && (hello()->abilities() & ability) != 0;
-  }
   NodeId node() const { return hello() != nullptr ? hello()->node_id() : 0; }  // 0: not known
   // From now on every other cluster is refused, with kWrongCluster.
   void pin_cluster(const std::string& id) { options_.cluster_id = id; }
@@ -130,8 +127,7 @@ class NodeLink final : public link::RequestLink {
   frame::Body write_hello(flatbuffers::FlatBufferBuilder& builder) override;
   Status hello_answered(ReplyFrame frame) override;
   Status check_cluster(const protocol::HelloReply& answer) const;
-  // Earlier servers know no users, and serve everybody.
-  bool wants_proof() const override { return hello() != nullptr && hello()->version() >= 2; }
+  bool wants_proof() const override { return hello() != nullptr; }
   void came_up() override;
   void arm_keep_alive();
   void look(bool received, bool sent) override;

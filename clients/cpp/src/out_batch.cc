@@ -9,18 +9,13 @@
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "protocol/batch/key_hash.h"
-#include "protocol/frame/abilities.h"
 
 namespace andyx::client {
 
-Status ExpiringHeaders::assign(const OutMessage& message, const Cluster& cluster) {
+Status ExpiringHeaders::assign(const OutMessage& message) {
   if (std::cmp_greater(message.ttl_ms, limits::kMaxRetentionMs)) {
     return option_out_of_range("ttl_ms", message.ttl_ms,
                                "at most " + std::to_string(limits::kMaxRetentionMs));
-  }
-  if (!cluster.has_announced(kKnowsDeliveryControls)) {
-    return fail(ErrorCode::kUnsupportedVersion, "the server does not support messages that expire",
-                "Upgrade all nodes of the cluster to version 0.5.0 or later.");
   }
   expires_ = expiry_header_value(message.ttl_ms, message.deliver_at_us, net::wall_time_us());
   headers_.clear();
@@ -53,20 +48,18 @@ Warning ids_are_ignored(const std::string& topic) {
 }
 
 Status MessageNeeds::check(const TopicMetadata& topic) const {
-  if (has_nulls && !topic.accepts_nulls)
-    return server_too_old("null payloads and null header values");
   if (topic.max_message_bytes == 0) return {};
   return check_size(largest_bytes, topic.max_message_bytes);
 }
 
-Status OutBatch::add(const OutMessage& message, const Cluster& cluster) {
+Status OutBatch::add(const OutMessage& message) {
   if (message.delay_ms != 0) {
     const Result<OutMessage> delayed = with_absolute_delay(message);
     ANDYX_TRY(delayed);
-    return add(*delayed, cluster);
+    return add(*delayed);
   }
   ExpiringHeaders expiring;
-  if (message.ttl_ms != 0) ANDYX_TRY(expiring.assign(message, cluster));
+  if (message.ttl_ms != 0) ANDYX_TRY(expiring.assign(message));
   const batch::RecordInput record{
       .key = message.key,
       .payload = message.payload,
@@ -76,8 +69,6 @@ Status OutBatch::add(const OutMessage& message, const Cluster& cluster) {
       .message_id_hash = message.message_id ? batch::hash_message_id(*message.message_id) : 0,
   };
   needs_.largest_bytes = std::max(needs_.largest_bytes, size_of_message(record));
-  needs_.has_nulls |= is_null(message.payload);
-  for (const Header& header : message.headers) needs_.has_nulls |= is_null(header.value);
   needs_.has_ids |= message.message_id.has_value();
   Status added = builder_.add(record);
   if (added || added.error().code != ErrorCode::kLimitReached) return added;

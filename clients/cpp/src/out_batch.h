@@ -17,8 +17,8 @@ namespace andyx::client {
 // The headers of a message that has a time to live.
 class ExpiringHeaders {
  public:
-  // Fails if the time is out of range, or the cluster does not support it.
-  Status assign(const OutMessage& message, const Cluster& cluster);
+  // Fails if the time is out of range.
+  Status assign(const OutMessage& message);
   // The views are valid while this object, unmoved, and the message's headers are.
   std::span<const Header> view() const { return headers_; }
 
@@ -36,7 +36,6 @@ Warning ids_are_ignored(const std::string& topic);
 // What a topic has to support to accept some messages.
 struct MessageNeeds {
   std::uint64_t largest_bytes = 0;
-  bool has_nulls = false;
   bool has_ids = false;
 
   Status check(const TopicMetadata& topic) const;
@@ -45,7 +44,7 @@ struct MessageNeeds {
 class OutBatch {
  public:
   // Ignores the message's partition. Fails with kMessageTooLarge if the batch is full.
-  Status add(const OutMessage& message, const Cluster& cluster);
+  Status add(const OutMessage& message);
   const MessageNeeds& needs() const { return needs_; }
   SharedBytes build() { return builder_.build({}); }  // without a producer id
 

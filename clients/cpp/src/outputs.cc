@@ -40,7 +40,6 @@ Status encode_outputs_once(ClientImpl& client, std::uint32_t input_partition,
       if (call.error) return std::unexpected<Error>(*call.error);
       topic = std::move(call.metadata);
     }
-    if (!topic->supports_keys) return keys_unsupported();
     const auto count = static_cast<std::uint32_t>(topic->partitions.size());
     const std::uint32_t partition = message.partition.value_or(
         message.key ? batch::partition_of_key(*message.key, count, topic->partitioner)
@@ -53,7 +52,7 @@ Status encode_outputs_once(ClientImpl& client, std::uint32_t input_partition,
         (target != targets.end() ? *target
                                  : targets.emplace_back(OutputTarget{name, topic, partition}))
             .batch;
-    ANDYX_TRY(batch.add(message, client.cluster()));
+    ANDYX_TRY(batch.add(message));
     ANDYX_TRY(batch.needs().check(*topic));
   }
   for (OutputTarget& target : targets) {
@@ -77,10 +76,9 @@ Status encode_outputs(ClientImpl& client, std::uint32_t input_partition,
   }
   ANDYX_TRY(check_output_bytes(payload_bytes));  // before anything is copied
   Status status = encode_outputs_once(client, input_partition, outputs, false, encoded);
-  // Cached metadata can have too few partitions, or an outdated limit or feature level.
+  // Cached metadata can have too few partitions, or an outdated limit.
   if (!status && (status.error().code == ErrorCode::kUnknownPartition ||
-                  status.error().code == ErrorCode::kMessageTooLarge ||
-                  status.error().code == ErrorCode::kUnsupportedVersion))
+                  status.error().code == ErrorCode::kMessageTooLarge))
     status = encode_outputs_once(client, input_partition, outputs, true, encoded);
   return status ? check_output_bytes(encoded.size_bytes) : status;
 }

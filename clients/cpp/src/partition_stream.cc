@@ -8,7 +8,6 @@
 #include "clients/cpp/src/request.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/unconfirmed_acks.h"
-#include "protocol/frame/abilities.h"
 
 namespace andyx::client {
 namespace {
@@ -148,15 +147,19 @@ void PartitionStream::opened(const Reply& reply, std::uint32_t own_timeout_ms,
   }
   const auto* body = reply->frame->body_as_StreamOpenReply();
   const bool claims_taken = body != nullptr && body->takes_claims();
-  if (buffer_.is_worker() && !claims_taken)  // an older node behind a proxy
-    return owner_.stream_failed(partition_, workers_unsupported().error());
+  if (buffer_.is_worker() && !claims_taken) {
+    return owner_.stream_failed(
+        partition_,
+        {.code = ErrorCode::kSubscriptionConflict,
+         .message = "the server did not accept the worker's session",
+         .specific_remedy =
+             "Check that the subscription is a queue, and that it has not reached its limit of consumers."});
+  }
   open_ = true;
-  gives_back_ = body != nullptr && body->gives_back();
   pipelined_ = body != nullptr && body->pipelined();
   const std::uint32_t timeout_ms = body == nullptr ? 0 : body->ack_timeout_ms();
   buffer_.stream_opened(partition_,
                         {.pipelined = pipelined_,
-                         .dead_letters = body != nullptr && body->dead_letters(),
                          .ack_timeout_ms = timeout_ms > 0 ? timeout_ms : own_timeout_ms,
                          .max_unconfirmed_acks = body == nullptr ? 0 : body->max_unconfirmed_acks(),
                          .takes_claims = claims_taken},
@@ -223,7 +226,7 @@ void PartitionStream::restart(const Error& reason) {
 
 void PartitionStream::tell_closed(std::vector<OffsetRange> unseen) {
   const auto in_hand = buffer_.in_hand(partition_, unseen);
-  if (gives_back_ && !pipelined_) answer_apart(AnswerKind::kGiveBack, std::move(unseen));
+  if (open_ && !pipelined_) answer_apart(AnswerKind::kGiveBack, std::move(unseen));
   // Streams of other consumers on this connection stay: the server cannot tell whose they are.
   link_.tell([&](flatbuffers::FlatBufferBuilder& builder) {
     const auto told =
@@ -280,23 +283,6 @@ void PartitionStream::grant_credit() {
 void PartitionStream::send_answers(std::size_t max_requests) {
   if (!open_) return;
   while (auto group = buffer_.take_answers(partition_, plain_requests_ >= max_requests)) {
-    if (group->outputs && !group->outputs->batches.empty() && !link_.has_ability(kKnowsKeys)) {
-      // This node would acknowledge the message and ignore the outputs.
-      const Error error = keys_unsupported().error();
-      client_.key_router().outputs_rejected(error);
-      if (buffer_.outputs_rejected(partition_, *group, error)) return restart(error);
-      answer_apart(AnswerKind::kUnacknowledge, std::move(group->ranges));
-      continue;
-    }
-    if (group->kind == AnswerKind::kGiveBack && !gives_back_) {
-      // The messages come again when the stream ends.
-      if (keeps_order()) {
-        unconfirmed_.emplace(next_answer_++, std::move(*group));
-        return restart({ErrorCode::kUnknownStream, "the stream was closed to keep key order"});
-      }
-      buffer_.answers_sent(partition_, std::move(*group), ReceiveBuffer::AnswerOutcome::kConfirmed);
-      continue;
-    }
     const auto id = next_answer_++;
     const auto& sent = unconfirmed_.emplace(id, std::move(*group)).first->second;
     if (!sent.outputs) ++plain_requests_;

@@ -83,8 +83,7 @@ class PartitionStream final : public StreamSink,
   NodeLink& link_;
   const NodeId node_;
   const std::uint32_t id_;
-  bool open_ = false;        // the server has confirmed it
-  bool gives_back_ = false;  // the server knows AnswerKind::kGiveBack
+  bool open_ = false;  // the server has confirmed it
   bool pipelined_ = false;
   bool retiring_ = false;
   bool ended_ = false;  // replies that are under way are dropped

@@ -1,6 +1,5 @@
 // The calls of Admin for problems.
 #include "andyx/admin.h"
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/admin_values.h"
 #include "clients/cpp/src/ask.h"
 #include "protocol/base/try.h"
@@ -25,10 +24,6 @@ ProblemInfo problem_info(const protocol::ProblemInfo& in) {
       .muted_until_us = in.muted_until_us()};
 }
 
-Status require_problem_support(ClientImpl& client) {
-  return require_ability(client, kListsProblems, "the list of problems", "0.6.0");
-}
-
 }  // namespace
 
 ProblemListing problem_listing(const protocol::ProblemReply& in) {
@@ -40,7 +35,6 @@ ProblemListing problem_listing(const protocol::ProblemReply& in) {
 }
 
 Result<ProblemListing> Admin::problems(const ProblemOptions& options) {
-  ANDYX_TRY(require_problem_support(*impl_));
   return ask<ProblemListing>(*impl_, 0,
                              request(protocol::CreateProblemList, options.topic, options.brief),
                              Repeat::kYes, [](const ReplyFrame& reply) -> Result<ProblemListing> {
@@ -52,12 +46,10 @@ Result<ProblemListing> Admin::problems(const ProblemOptions& options) {
 }
 
 Status Admin::mute_problem(const std::string& problem, std::uint64_t duration_ms) {
-  ANDYX_TRY(require_problem_support(*impl_));
   return ask_done(*impl_, request(protocol::CreateProblemMute, problem, duration_ms), Repeat::kNo);
 }
 
 Status Admin::accept_loss(const std::string& problem) {
-  ANDYX_TRY(require_problem_support(*impl_));
   return ask_done(*impl_, request(protocol::CreateProblemMute, problem, std::uint64_t{0}, true),
                   Repeat::kNo);
 }

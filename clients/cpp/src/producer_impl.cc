@@ -204,7 +204,7 @@ Status ProducerImpl::send_with_delay(const OutMessage& message, SendCallback&& c
 Status ProducerImpl::send_with_ttl(const OutMessage& message, SendCallback&& callback,
                                    WhenFull when_full) {
   ExpiringHeaders headers;
-  ANDYX_TRY(headers.assign(message, client_->cluster()));
+  ANDYX_TRY(headers.assign(message));
   OutMessage expiring = message;
   expiring.headers = headers.view();
   return accumulator_.add(expiring, std::move(callback), when_full);
@@ -303,7 +303,7 @@ void ProducerImpl::refreshed(const TopicMetadata& topic) {
     for (auto& sender : senders_) sender->begin_topic(topic_id_);
   }
   accumulator_.set_max_message_bytes(topic.max_message_bytes);
-  accumulator_.set_topic_features(topic.partitioner, topic.accepts_nulls);
+  accumulator_.set_partitioner(topic.partitioner);
   ids_ignored_ = topic.dedup_window_ms == 0;
   grow(topic.partitions.size());
   for (std::size_t i = 0; i < topic.partitions.size(); ++i)

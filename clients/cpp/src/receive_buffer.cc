@@ -377,7 +377,6 @@ void ReceiveBuffer::answer(AnswerKind kind, std::uint32_t partition, OffsetRange
   std::unique_lock lock(mutex_);
   if (partition >= slots_.size()) return;
   active_ = true;
-  kind = supported(kind, slots_[partition]);
   const HeldRanges& postponed = slots_[partition].postponed;
   if (postponed.empty()) {
     answer_range({kind, delay_ms, reason}, partition, range);
@@ -393,16 +392,8 @@ void ReceiveBuffer::answer(AnswerKind kind, std::uint32_t partition,
   std::unique_lock lock(mutex_);
   if (partition >= slots_.size()) return;
   active_ = true;
-  kind = supported(kind, slots_[partition]);
   for (const OffsetRange& range : ranges()) answer_range({kind, delay_ms}, partition, range);
   let_keys_settle(kind, partition, lock);
-}
-
-// Returns what to send instead of `kind`, if the server does not support it.
-AnswerKind ReceiveBuffer::supported(AnswerKind kind, const Slot& slot) {
-  if (kind != AnswerKind::kDeadLetter || slot.terms.dead_letters) return kind;
-  dead_letter_refused_ = true;
-  return AnswerKind::kUnacknowledge;
 }
 
 // The rest of the application's batches may contain later messages of the key. It stays readable
@@ -501,8 +492,6 @@ Status ReceiveBuffer::flush_answers(std::optional<net::Instant> deadline) {
     if (!progress) return std::unexpected(unconfirmed_error(unconfirmed_, at_deadline));
   }
   if (rejection_) return std::unexpected(*std::exchange(rejection_, std::nullopt));
-  if (std::exchange(dead_letter_refused_, false))
-    return server_too_old("rejecting a message as a dead letter, so it will be redelivered");
   const std::uint64_t late = std::exchange(late_, 0);
   if (late == 0) return {};
   if (failed_) return std::unexpected(*failed_);
@@ -644,7 +633,6 @@ std::optional<AnswerQueue::Group> ReceiveBuffer::take_answers(std::uint32_t part
     auto group = slot.answers.take(limits::kMaxRangesPerAnswer);
     if (!is_for_unseen(group.kind)) drop_from_group(slot, group, slot.given_back);
     if (group.ranges.empty()) continue;
-    group.kind = supported(group.kind, slot);
     if (redelivers(group.kind)) ++slot.redeliveries_sent;
     if (!group.outputs) ++slot.requests_sent;
     if (group.outputs) ++group.outputs->attempts;

@@ -44,10 +44,15 @@ struct SubscriptionKind {
   bool operator==(const SubscriptionKind&) const = default;
 };
 
+// Returns the kind of subscription that a consumer with these options creates.
+inline SubscriptionKind requested_kind(const ConsumerOptions& options) {
+  return {options.type.value_or(SubscriptionType::kUnique),
+          options.mode.value_or(SubscriptionMode::kResilient), options.key_ordered};
+}
+
 // What the server has granted to a stream.
 struct StreamTerms {
   bool pipelined = false;
-  bool dead_letters = true;  // The server supports AnswerKind::kDeadLetter.
   std::uint32_t ack_timeout_ms = 0;
   std::uint32_t max_unconfirmed_acks = 0;  // 0: the server is too old to specify it
   bool takes_claims = false;
@@ -95,10 +100,7 @@ class ReceiveBuffer {
   using RangesByPartition = std::vector<Ranges>;
 
   ReceiveBuffer(const ConsumerOptions& options, Owner& owner, std::optional<WorkerRole> worker = {})
-      : options_(options),
-        owner_(owner),
-        worker_(worker),
-        kind_{options.type, options.mode, options.key_ordered} {}
+      : options_(options), owner_(owner), worker_(worker), kind_(requested_kind(options)) {}
 
   static std::uint64_t clock_ms();  // for leases and deadlines
 
@@ -285,7 +287,6 @@ class ReceiveBuffer {
   void resume();
   void release_credit(std::uint32_t partition);
   Received remove_received(const std::deque<Received>::iterator& at);
-  AnswerKind supported(AnswerKind kind, const Slot& slot);
   void answer_range(const Verdict& verdict, std::uint32_t partition, OffsetRange range);
   void answer_ours(const Verdict& verdict, std::uint32_t partition, OffsetRange range);
   void queue_answer(const Verdict& verdict, std::uint32_t partition, OffsetRange range);
@@ -369,13 +370,12 @@ class ReceiveBuffer {
   std::size_t key_changes_ = 0;     // unconfirmed outputs to topics with a key index
   std::optional<Error> rejection_;  // of outputs, the first since the last flush
   ConsumerStats stats_;
-  bool active_ = false;               // the application took or answered something; until looked at
-  std::uint64_t active_at_ms_ = 0;    // when that was seen, or there was nothing for it
-  bool withholds_ = false;            // some slot does
-  bool idle_ = false;                 // the last take() returned nothing
-  bool announces_ = false;            // take_work() has to call announce()
-  bool dead_letter_refused_ = false;  // by an older server, since the last flush
-  std::uint32_t last_turn_ = 0;       // the partition that pass_turn() chose last
+  bool active_ = false;             // the application took or answered something; until looked at
+  std::uint64_t active_at_ms_ = 0;  // when that was seen, or there was nothing for it
+  bool withholds_ = false;          // some slot does
+  bool idle_ = false;               // the last take() returned nothing
+  bool announces_ = false;          // take_work() has to call announce()
+  std::uint32_t last_turn_ = 0;     // the partition that pass_turn() chose last
   std::uint64_t attached_until_ms_ = 0;
   std::uint64_t idle_since_ms_ = 0;  // when take() last returned nothing, in a queue
   JobReports reports_;

@@ -1,6 +1,5 @@
 // The call of Admin for the schema registry.
 #include "andyx/admin.h"
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/ask.h"
 #include "protocol/base/try.h"
 
@@ -11,7 +10,6 @@ Result<RegistryResponse> Admin::registry_request(const std::string& name_space,
                                                  const std::string& target,
                                                  const std::string& content) {
   if (!name_space.empty()) ANDYX_TRY(check_namespace(name_space));
-  ANDYX_TRY(require_ability(*impl_, kKnowsSchemas, "schemas"));
   const auto convert = [](const ReplyFrame& reply) -> Result<RegistryResponse> {
     const auto* in = reply.frame->body_as_RegistryReply();
     if (in == nullptr) return unexpected_response("a request to the schema registry");

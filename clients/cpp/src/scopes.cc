@@ -1,6 +1,5 @@
 #include "andyx/scopes.h"
 
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/ask.h"
 #include "protocol/base/try.h"
 
@@ -22,7 +21,6 @@ Result<ScopeInfo> Scopes::create(const std::string& path, const std::string& des
 }
 
 Result<ScopeInfo> Scopes::set_description(const std::string& path, const std::string& description) {
-  ANDYX_TRY(require_ability(*impl_, kListsProblems, "changing a description", "0.6.0"));
   return ask_scope(*impl_, request(protocol::CreateScopeCreate, path, description, true),
                    Repeat::kYes);
 }

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "andyx/client.h"
-#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/ask.h"
 #include "protocol/base/names.h"
 
@@ -36,8 +35,6 @@ Status check_transaction_name(const std::string& name_space, const std::string& 
 
 Result<TransactionListing> ask_transactions(ClientImpl& client, const TransactionFilter& filter,
                                             const std::string& id) {
-  if (auto supported = require_queue_support(client, "transactions"); !supported)
-    return std::unexpected(supported.error());
   return ask<TransactionListing>(
       client, 0, request(protocol::CreateTransactionList, filter.name_space, id, filter.all),
       Repeat::kYes, [](const ReplyFrame& reply) -> Result<TransactionListing> {
@@ -82,7 +79,6 @@ Result<TransactionInfo> Transactions::describe(const std::string& name_space,
 
 Status Transactions::abort(const std::string& name_space, const std::string& id) {
   if (auto valid = check_transaction_name(name_space, id); !valid) return valid;
-  if (auto supported = require_queue_support(*impl_, "transactions"); !supported) return supported;
   return ask_done(*impl_, request(protocol::CreateTransactionAbort, name_space, id), Repeat::kNo);
 }
 

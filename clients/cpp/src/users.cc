@@ -205,17 +205,12 @@ Result<std::vector<UserInfo>> Users::list() { return ask_list(*impl_, false); }
 Result<std::vector<UserInfo>> Users::list_tokens() { return ask_list(*impl_, true); }
 
 Result<UserInfo> Users::current() {
-  // An older server ignores `current`, and lists the users after this byte, of which there are
-  // none.
-  const std::string after_all = "\xff";
-  return ask<UserInfo>(*impl_, 0, request(protocol::CreateIdentityList, false, after_all, true),
+  return ask<UserInfo>(*impl_, 0, request(protocol::CreateIdentityList, false, std::string(), true),
                        Repeat::kYes, [](const ReplyFrame& reply) -> Result<UserInfo> {
                          auto users = users_of(reply);
                          if (!users) return std::unexpected(users.error());
                          if (!users->entries.empty()) return std::move(users->entries.front());
-                         return fail(ErrorCode::kUnsupportedVersion,
-                                     "this server cannot report the current user",
-                                     "Upgrade the server to version 0.3.0 or later.");
+                         return invalid_response("does not include the current user");
                        });
 }
 

@@ -55,7 +55,6 @@ class ProtobufSchema final : public Schema {
     return model_->memory_bytes + normalized_.capacity() + text_.capacity() +
            (model_->repaired_tokens ? *model_->repaired_tokens : identity_).capacity();
   }
-  bool needs_repairs() const override { return model_->repaired_tokens.has_value(); }
 
   std::vector<std::string> reasons_not_to_read(const Schema& writer,
                                                bool writer_is_newer) const override {

@@ -188,7 +188,6 @@ class ClusterReader {
   Status read_status() {
     const auto status = admin_.cluster_status();
     ANDYX_TRY(status);
-    config_.feature_level = status->feature_level;
     for (const client::ClusterNode& node : status->nodes) {
       if ((node.roles & client::kRoleBroker) == 0 || node.draining) continue;
       ++config_.brokers;
@@ -245,8 +244,6 @@ class ClusterReader {
   }
 
   Status list_groups() {
-    if (server::FeatureLevel{config_.feature_level} < server::FeatureLevel::kVisibleProblems)
-      return {};
     const auto groups = groups_.list_configured();
     if (!groups) return tolerate(std::unexpected(groups.error()), "the groups of", "*");
     for (const client::GroupInfo& group : *groups) {

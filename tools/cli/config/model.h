@@ -101,9 +101,8 @@ using Problems = std::vector<Problem>;
 struct Config {
   std::string scope;  // what it describes; empty for the whole cluster
   std::map<Id, Object> objects;
-  std::uint32_t brokers = 0;        // of a cluster: the nodes that accept replicas
-  std::uint32_t feature_level = 0;  // of a cluster
-  Problems warnings{};              // of a file: likely mistakes that do not prevent applying it
+  std::uint32_t brokers = 0;  // of a cluster: the nodes that accept replicas
+  Problems warnings{};        // of a file: likely mistakes that do not prevent applying it
 
   const Object* find(const Id& id) const {
     const auto found = objects.find(id);

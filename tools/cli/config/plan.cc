@@ -30,31 +30,18 @@ Change change_of(const Id& id, const Object& wanted, const Object* current) {
 }
 
 // Checks the settings of a scope or a topic together, as they will be after the change.
-Status check_settings(const Change& change, server::FeatureLevel level) {
+Status check_settings(const Change& change) {
   const Id& id = *change.id;
   server::OwnSettings own;
   for (const server::SettingKey& setting : server::setting_keys()) {
     const std::string value = change.after(setting.key);
     if (!value.empty()) own.values.emplace(setting.key, value);
-    const bool validates = setting.key == server::setting::kSchemaValidation &&
-                           (id.kind == Kind::kTopic || value != "false");
-    const auto needed = validates ? server::FeatureLevel::kLongRunning : setting.needs;
-    if (change.sets(setting.key) && needed > level) {
-      return fail(ErrorCode::kUnsupportedVersion,
-                  fmt::format("{} needs feature level {}, but the cluster is at level {}",
-                              setting.key, std::to_underlying(needed), std::to_underlying(level)));
-    }
   }
   return server::check_compaction_settings(own, {static_cast<server::Level>(id.kind), id.path});
 }
 
-// Likewise for a group. Below level 4, a node may be unable to list the configurations.
-Status check_group(const Change& change, server::FeatureLevel level) {
-  if (level < server::FeatureLevel::kVisibleProblems) {
-    return fail(ErrorCode::kUnsupportedVersion,
-                fmt::format("this table needs feature level 4, but the cluster is at level {}",
-                            std::to_underlying(level)));
-  }
+// Likewise for a group.
+Status check_group(const Change& change) {
   std::map<std::string, std::string> values;
   for (const server::GroupSettingKey& key : server::group_setting_keys())
     if (!change.after(key.name).empty()) values.emplace(key.name, change.after(key.name));
@@ -71,16 +58,14 @@ void check_change(const Change& change, const Config& file, const Config& cluste
   for (const std::string& key : change.keys) {
     if (change.current == nullptr) break;
     const std::string before = change.current->text(key);
-    const bool is_old =
-        server::FeatureLevel{cluster.feature_level} < server::FeatureLevel::kVisibleProblems;
-    if (find_field(id.kind, key)->is_fixed || (key == "description" && is_old))
+    if (find_field(id.kind, key)->is_fixed)
       report(key, key + " is " + value_toml(id.kind, key, before) + ", and cannot be changed");
     if (key == "partitions" && amount(key) < number_in(before))
       report(key, "it has " + before + " partitions, and their number cannot be reduced");
   }
   if (is_scope(id.kind) || id.kind == Kind::kTopic || id.kind == Kind::kGroup) {
     const auto check = id.kind == Kind::kGroup ? check_group : check_settings;
-    const Status valid = check(change, server::FeatureLevel{cluster.feature_level});
+    const Status valid = check(change);
     if (!valid) report("", valid.error().message);
   }
   if (change.sets("replication-factor") && amount("replication-factor") > cluster.brokers) {
@@ -109,15 +94,6 @@ void check_change(const Change& change, const Config& file, const Config& cluste
   if (const auto idle_ms = amount("delete-after-idle");
       idle_ms > 0 && idle_ms < limits::kMinSubscriptionIdleMs)
     report("delete-after-idle", "delete-after-idle must be 0 or at least one second");
-  constexpr auto kControlsLevel = std::to_underlying(server::FeatureLevel::kSecondFailure);
-  for (const char* key :
-       {"max-unconfirmed-acks", "max-rate", "max-age", "dead-letter-expired", "paused"}) {
-    const bool turns_on = change.sets(key) && (amount(key) != 0 || change.after(key) == "true");
-    if (turns_on && cluster.feature_level < kControlsLevel) {
-      report(key, fmt::format("{} needs feature level {}, but the cluster is at level {}", key,
-                              kControlsLevel, cluster.feature_level));
-    }
-  }
   if (id.kind == Kind::kUser && change.after("certificate") != "true" && !is_password_name(id.name))
     report("", "such a name requires certificate = true");
 }

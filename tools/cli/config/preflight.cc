@@ -132,8 +132,7 @@ Status check_with_server(client::Client& client, const Plan& plan, Problems& pro
     Status status = try_reading(client, *missing[index]->id);
     if (status) return {};
     const Error& error = status.error();
-    if (error.code != ErrorCode::kBadArgument && error.code != ErrorCode::kUnsupportedVersion &&
-        error.code != ErrorCode::kUnauthorized)
+    if (error.code != ErrorCode::kBadArgument && error.code != ErrorCode::kUnauthorized)
       return status;
     const std::lock_guard lock(mutex);
     problems.push_back(missing[index]->problem("", error.message));

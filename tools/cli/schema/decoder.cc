@@ -85,10 +85,6 @@ Status MessageDecoder::decode_part(const std::string& topic, const client::Messa
   const auto entry = find(topic, message, part, *framing);
   if (!entry) {
     Error error = entry.error();
-    if (purpose_ == Purpose::kSearch && error.code == ErrorCode::kUnsupportedVersion) {
-      purpose_ = Purpose::kNone;
-      return {};
-    }
     error.message = fmt::format("cannot fetch the schema of message {}:{}: {}", message.partition,
                                 message.offset, error.message);
     return std::unexpected(std::move(error));

@@ -8,10 +8,10 @@ std::vector<std::string_view> acceptable_codes() {
   using namespace reasons;
   std::vector codes{code_of(Problem::kGap), code_of(Problem::kSourceStillWritten)};
   for (const Reason& reason :
-       {kPartitionCount, kStricterPolicy, kRetentionDeletes, kTopicsHidden, kStreamsTopic,
-        kTopicNotSelected, kGroupsHidden, kCoordinatorOffline, kGroupUnreadable, kGroupNotFound,
-        kGroupActive, kGroupUnsupported, kShareGroup, kAheadHere, kActiveHere, kUnknownEnd,
-        kLateRecordsDeleted, kKeyOrder})
+       {kPartitionCount, kStricterPolicy, kTopicsHidden, kStreamsTopic, kTopicNotSelected,
+        kGroupsHidden, kCoordinatorOffline, kGroupUnreadable, kGroupNotFound, kGroupActive,
+        kGroupUnsupported, kShareGroup, kAheadHere, kActiveHere, kUnknownEnd, kLateRecordsDeleted,
+        kKeyOrder})
     codes.push_back(reason.code);
   return codes;
 }

@@ -21,7 +21,6 @@ inline constexpr Reason
     kBehind{"behind", "Check that mirror run is running for this topic, or allow more time with --timeout."},
     kPartitionCount{"partition_count", "Delete the topic here, so that mirror run creates it with the source's partitions."},
     kStricterPolicy{"stricter_policy", "Raise or remove the value here."},
-    kRetentionDeletes{"retention_deletes", "Finish the upgrade of this cluster to 0.6.0, or set a longer retention on the topic here."},
     kTopicsHidden{"topics_hidden", "At the source, grant the mirror's user Describe on all topics."},
     kStreamsTopic{"streams_topic", "Do that for mirror run too, or leave the group out with --groups."},
     kTopicNotSelected{"topic_not_selected", "Add the topic to --topics, also for mirror run, or leave the group out with --groups."},

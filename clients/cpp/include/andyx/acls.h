@@ -1,5 +1,5 @@
 // Administration of Kafka ACLs, which belong to a namespace: the path of a component. Blocking
-// calls, thread-safe. They fail with kUnsupportedVersion if the server is older than 0.4.0.
+// calls, thread-safe.
 #pragma once
 
 #include <memory>

@@ -299,7 +299,7 @@ class Admin {
                      std::int32_t partition = -1);
   // Starts a compaction pass on every replica of one partition, or of all (-1), and returns
   // without waiting for it. Fails with kBadArgument unless the topic is compacted. A replica that
-  // has a note in the result may not have started. Requires a server of version 0.3.0 or later.
+  // has a note in the result may not have started.
   Result<CompactionStatus> compact_topic(const std::string& topic, std::int32_t partition = -1);
   Result<CompactionStatus> compaction_status(const std::string& topic, std::int32_t partition = -1);
   Result<std::vector<TopicInfo>> list_topics(const std::string& prefix = {});
@@ -357,7 +357,7 @@ class Admin {
   }
 
   Result<NodeStatus> node_status();  // of the node that this client asks
-  // Of the same node. Requires a cluster administrator, and a server of version 0.3.0 or later.
+  // Of the same node. Requires a cluster administrator.
   Result<NodeDiagnostics> node_diagnostics();
 
   // ---- The cluster ----
@@ -377,15 +377,14 @@ class Admin {
   Status balance_pause(bool paused);
   Status set_move_rate(std::uint64_t bytes_per_second);  // 0 removes the limit
   Result<StopAdvice> safe_to_stop(NodeId node);
-  // Runs a command for the disks of one node. Requires servers of version 0.5.0 or later.
+  // Runs a command for the disks of one node.
   Result<DiskResult> disk_command(NodeId node, const DiskCommand& command);
   // Starts erasing deleted messages from the files of one node, or of all (0), without waiting. A
   // pass is over when erasure_status() reports, with the same incarnation, that ended_passes has
-  // reached the requested_pass of this result. Requires servers of version 0.4.0 or later.
+  // reached the requested_pass of this result.
   Result<ErasureStatus> erase_deleted(NodeId node = 0);
   Result<ErasureStatus> erasure_status(NodeId node = 0);
-  // These three require servers of version 0.6.0 or later. `problem` is an id or a code. A duration
-  // of 0 undoes a mute or an acceptance.
+  // `problem` is an id or a code. A duration of 0 undoes a mute or an acceptance.
   Result<ProblemListing> problems(const ProblemOptions& options = {});
   Status mute_problem(const std::string& problem, std::uint64_t duration_ms);
   Status accept_loss(const std::string& problem);
@@ -406,7 +405,7 @@ class Admin {
   Result<BackupStatus> request_backup(bool take_over = false);
   // Has the cluster read all objects of its backups now and repair them, without waiting. It joins
   // a requested verification that is still running. backup_status() reports it until the controller
-  // changes. Fails with kUnsupportedVersion unless all nodes run 0.6.0 or later.
+  // changes.
   Result<BackupVerification> request_backup_verification();
   Result<BackupStatus> backup_status();
   Result<std::vector<BackupInfo>> list_backups();  // the oldest first
@@ -423,8 +422,7 @@ class Admin {
   // Sends a request of Confluent's Schema Registry API, such as GET /subjects, to the registry of a
   // namespace (empty: the user's). `target` is a percent-encoded path with its query. The API's own
   // errors are responses, but a missing permission or controller fails the call, as does a response
-  // above 8 MiB (kLimitReached). A DELETE is not repeated after an unknown outcome. Requires a
-  // server of version 0.4.0 or later.
+  // above 8 MiB (kLimitReached). A DELETE is not repeated after an unknown outcome.
   Result<RegistryResponse> registry_request(const std::string& name_space,
                                             const std::string& method, const std::string& target,
                                             const std::string& content = {});

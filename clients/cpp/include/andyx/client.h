@@ -101,8 +101,8 @@ class Client {
  public:
   // Starts the thread and says hello; the first server that answers is used. kUnreachable,
   // kTimedOut, kBadArgument (an address, a file), kNotEncrypted, kUnauthorized, kWrongCluster,
-  // kUnsupportedVersion. Without a cluster_id, it waits up to doubt_ms / 4 for the other servers,
-  // and fails with kWrongCluster if one belongs to another cluster.
+  // kUnsupportedVersion (a server before 0.7.0). Without a cluster_id, it waits up to doubt_ms / 4
+  // for the other servers, and fails with kWrongCluster if one belongs to another cluster.
   static Result<Client> connect(ClientOptions options);
 
   Client(Client&&) noexcept;
@@ -118,8 +118,7 @@ class Client {
   // Failures and lost locks are reported to on_warning as "job_failed" and "lock_lost".
   //
   // It retries outages, and fails only if it cannot continue, or if the last acknowledgements are
-  // not confirmed (kTimedOut). A subscription of another type causes kSubscriptionConflict, and a
-  // cluster that has not been upgraded to 0.7.0 causes kUnsupportedVersion.
+  // not confirmed (kTimedOut). A subscription of another type causes kSubscriptionConflict.
   Status work(WorkOptions options, std::stop_token shutdown, JobHandler handler);
   Admin admin();
   Keys keys(std::string topic);

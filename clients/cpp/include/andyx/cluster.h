@@ -36,9 +36,9 @@ struct ClusterNode {
   std::uint64_t stored_bytes = 0;  // live, of its copies: no more than are on the disk
   std::string note;                // what is wrong with it; empty: nothing that is known
   std::string zone{};              // empty: none
-  std::string server_version{};    // empty: unknown, or older than 0.3.0
+  std::string server_version{};    // empty: unknown
   std::optional<std::uint32_t> feature_level{};  // the highest that it supports, if that is known
-  // "healthy", "starting", "unreachable", "unstable" or "slow". It is empty before 0.7.0.
+  // "healthy", "starting", "unreachable", "unstable" or "slow".
   std::string verdict{};
   std::string evidence{};  // for the verdict, to be read after the node's name
   bool demoted = false;    // The verdict or an operator keeps it from leading partitions.

@@ -44,9 +44,10 @@ struct ConsumerOptions {
   std::string subscription;
   std::string name{};  // of this consumer, unique among those attached; empty: a random one
   // If you leave one of these unset, the consumer adopts that of an existing subscription. Without
-  // a type, it also adopts the key ordering. A queue is always nonresilient.
-  Defaulted<SubscriptionType, SubscriptionType::kUnique> type{};
-  Defaulted<SubscriptionMode, SubscriptionMode::kResilient> mode{};
+  // a type, it also adopts the key ordering. A new subscription is unique and resilient by default.
+  // A queue is always nonresilient.
+  std::optional<SubscriptionType> type{};
+  std::optional<SubscriptionMode> mode{};
   Start start = Start::latest();  // for a subscription that this call creates
   bool create = true;             // where it is missing; else kUnknownSubscription
   bool key_ordered = false;       // shared: messages of one key stay in order
@@ -158,8 +159,7 @@ class Consumer {
   }
   void extend(const Message& m) { answer(AnswerKind::kExtend, m.partition, {m.offset, m.offset}); }
   // Moves the message to the dead-letter topic without further retries. The first 512 bytes of
-  // `reason` are stored with it. Servers before 0.3.0 redeliver the message instead, and
-  // flush_answers() then fails with kUnsupportedVersion.
+  // `reason` are stored with it.
   void dead_letter(const Message& m, std::string_view reason = {}) {
     dead_letter(m.partition, {m.offset, m.offset}, reason);
   }

@@ -1,6 +1,6 @@
 // Administration of Kafka's consumer groups and share groups. A group belongs to a namespace, which
 // is the path of a component. Blocking calls, thread-safe. They fail with kUnknownSubscription if
-// the group does not exist, and with kUnsupportedVersion if the server is older than 0.4.0.
+// the group does not exist.
 #pragma once
 
 #include <map>
@@ -43,7 +43,7 @@ class Groups {
   // Does not fail if a coordinator is unavailable, but returns the other groups and sets `note`.
   Result<std::vector<GroupInfo>> list(const std::string& name_space, std::string& note);
   // Returns `name_space`, `id` and `configs` for each id that has configurations, even if its group
-  // does not exist. The list is empty if the server is older than 0.6.0.
+  // does not exist.
   Result<std::vector<GroupInfo>> list_configured(const std::string& name_space = {});
   Result<GroupInfo> describe(const std::string& name_space, const std::string& id);
   // Describes the group on each of its topics, which takes one request for each.

@@ -34,8 +34,7 @@ struct KeyEntry {
   TopicId topic_id = 0;  // A topic that is deleted and created again gets another id.
   std::shared_ptr<const void> owner{};
   // Distinguishes messages that had the same offset before and after a restore or an unclean
-  // election, or in two topics of one name. It is 0 for an absent key, in Keys::history(), and with
-  // servers before 0.6.0.
+  // election, or in two topics of one name. It is 0 for an absent key, and in Keys::history().
   std::uint64_t history = 0;
 
   Offset offset() const { return message.offset; }

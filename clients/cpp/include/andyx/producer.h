@@ -121,8 +121,7 @@ class Producer {
   // Blocks while the buffer is full: until messages are answered, or fail after
   // delivery_timeout_ms. kProducerFenced is for good: another one of this name has been opened,
   // or it was deleted. An error means that the message was not accepted and that the callback is
-  // not called. kMessageTooLarge, kBadArgument, kUnknownPartition, kShuttingDown, and
-  // kUnsupportedVersion for a null that the cluster cannot store yet.
+  // not called. kMessageTooLarge, kBadArgument, kUnknownPartition, kShuttingDown.
   Status send(const OutMessage& message, SendCallback callback = nullptr);
   // Never blocks: kOverloaded when the buffer is full.
   Status try_send(const OutMessage& message, SendCallback callback = nullptr);

@@ -49,7 +49,6 @@ class Scopes {
  public:
   // kScopeExists; kUnknownScope when the level above is missing.
   Result<ScopeInfo> create(const std::string& path, const std::string& description = {});
-  // Fails with kUnsupportedVersion below feature level 4.
   Result<ScopeInfo> set_description(const std::string& path, const std::string& description);
   Status remove(const std::string& path);  // kNotEmpty while something is in it
   // What is in `parent`, a tenant or a product; empty: the tenants.

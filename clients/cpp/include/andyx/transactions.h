@@ -1,6 +1,5 @@
 // Administration of the transactions of Kafka producers. A transactional id belongs to a namespace,
-// which is the path of a component. Blocking calls, thread-safe. They fail with kUnsupportedVersion
-// if the server is older than 0.3.0.
+// which is the path of a component. Blocking calls, thread-safe.
 #pragma once
 
 #include <cstdint>

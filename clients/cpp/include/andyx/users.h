@@ -85,7 +85,7 @@ class Users {
   Result<std::vector<UserInfo>> list();
   Result<std::vector<UserInfo>> list_tokens();
   // Returns the user or token that this client has authenticated as, with its effective grants. The
-  // name is empty if it is anonymous. kUnsupportedVersion if the server is older than 0.3.0.
+  // name is empty if it is anonymous.
   Result<UserInfo> current();
 
  private:
