@@ -43,19 +43,17 @@ Result<Profile> read_profile(const std::string& path, const std::string& name) {
   ANDYX_TRY(text);
   Profile profile{name};
   std::istringstream lines(*text);
-  bool is_selected = false, is_plain_section = false;
+  bool is_selected = false;
   // The lines that are indented below `s3 =` are not settings of the profile itself.
   std::size_t group_indent = std::string::npos;
   for (std::string line; std::getline(lines, line);) {
-    const bool has_mark = line.starts_with(kUtf8Mark);
-    if (has_mark) line.erase(0, kUtf8Mark.size());
+    if (line.starts_with(kUtf8Mark)) line.erase(0, kUtf8Mark.size());
     const std::size_t indent = line.find_first_not_of(" \t");
     line = trim(line);
     if (line.starts_with('#') || line.starts_with(';')) continue;
     if (line.starts_with('[')) {
       const std::string section = trim(line.substr(1, line.find(']') - 1));
       is_selected = section == name || profile_of_section(section) == name;
-      is_plain_section = !has_mark && (section == name || section == "profile " + name);
       if (is_selected) profile.file = path;
       group_indent = std::string::npos;
       continue;
@@ -67,8 +65,6 @@ Result<Profile> read_profile(const std::string& path, const std::string& name) {
     group_indent = value.empty() ? indent : std::string::npos;
     if (value.empty()) continue;
     profile.values[in_lower_case(key)] = value;
-    if (is_plain_section && key == "aws_access_key_id" && line[separator] == '=')
-      profile.has_plain_keys = true;
   }
   return profile;
 }
@@ -84,10 +80,7 @@ Profile read_shared_profile(const std::string& name) {
     if (profile->values.contains("aws_access_key_id"))
       for (const char* key : {"aws_access_key_id", "aws_secret_access_key", "aws_session_token"})
         merged.values.erase(key);
-    if (!merged.values.contains("aws_access_key_id")) {
-      merged.file = path;
-      merged.has_plain_keys = profile->has_plain_keys;
-    }
+    if (!merged.values.contains("aws_access_key_id")) merged.file = path;
     for (const auto& [key, value] : profile->values) merged.values[key] = value;
   }
   return merged;

@@ -13,7 +13,6 @@ struct Profile {
   std::string name;
   std::string file;  // the one with its keys, or else the last one that has the profile
   std::map<std::string, std::string> values;  // The names are in lower case.
-  bool has_plain_keys = false;                // in the only syntax that version 0.4.0 recognized
 
   bool exists() const { return !file.empty(); }
   // Returns an empty string if the profile has no such setting.

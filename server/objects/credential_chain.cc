@@ -5,7 +5,6 @@
 #include <functional>
 
 #include "protocol/base/try.h"
-#include "server/base/log.h"
 #include "server/objects/aws_profiles.h"
 #include "server/objects/patient_store.h"
 #include "server/objects/store_support.h"
@@ -13,7 +12,6 @@
 namespace andyx::server::objects {
 namespace {
 
-constexpr std::chrono::minutes kFallbackPeriod{10}, kWarningInterval{60};
 constexpr int kMaxChainedRoles = 8;
 constexpr const char* kFileRemedy =
     "Set --object-store-credentials-file to a readable file with aws_access_key_id and aws_secret_access_key in the section [default], or in that of AWS_PROFILE.";
@@ -71,16 +69,6 @@ class SourceFinder {
                              kFileRemedy);
     if (!profile.exists() && !variable("AWS_PROFILE").empty())
       return unusable_source("the profile " + profile.name, "it does not exist", kFileRemedy);
-    return of_machine();
-  }
-
-  // Returns the source that version 0.4.0 chose.
-  OptionalSource released(const Profile& profile) const {
-    if (has_own_file()) return keys(profile);
-    if (auto source = variables()) return source;
-    if (profile.has_plain_keys) return keys(profile);
-    if (!variable("AWS_PROFILE").empty()) return std::nullopt;
-    if (auto source = web_identity({})) return source;
     return of_machine();
   }
 
@@ -209,68 +197,25 @@ Result<Credentials> explained(Result<Credentials> loaded) {
 
 }  // namespace
 
-Result<Credentials> CredentialChain::load() {
+Result<Credentials> CredentialChain::load() const {
   const SourceFinder finder(config_, location_, http_);
   const auto profile = finder.profile_named(selected_profile());
   if (!profile)
     return explained(
         unusable_source(config_.credentials_file, profile.error().message, kFileRemedy).load());
-  const OptionalSource first = finder.first(*profile), fallback = finder.released(*profile);
+  const OptionalSource first = finder.first(*profile);
   if (!first)
     return refusal(
         "there are no credentials for the object store",
         "Specify --object-store-credentials-file, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --object-store-instance-role on EC2.");
-  if (!fallback || fallback->name == first->name) return explained(first->load());
-
   // Another store cannot verify Amazon's credentials, and must not receive its session tokens.
-  if (first->needs_sts && !location_.is_amazon && !location_.has_own_sts) {
-    const auto loaded = explained(fallback->load());
-    ANDYX_TRY(loaded);
-    return as_fallback(*loaded, first->name + " needs AWS_ENDPOINT_URL_STS with this store");
-  }
-  const std::string reason = fallback_reason();
-  if (!reason.empty())
-    if (const auto loaded = fallback->load()) return as_fallback(*loaded, reason);
-  const Result<Credentials> loaded = first->load();
-  if (loaded) valid_until_s_ = loaded->expiry_s.value_or(0);
-  // During an outage of the source, the cache still has its previous credentials.
-  if (loaded || !reason.empty() ||
-      (is_transient(loaded.error()) && net::wall_time_us() / 1'000'000 < valid_until_s_))
-    return explained(loaded);
-  const auto other = fallback->load();
-  if (!other) return explained(loaded);
-  const std::string failure = "there are none from " + loaded.error().message;
-  prefer_fallback(failure);
-  return as_fallback(*other, failure);
-}
-
-void CredentialChain::report_denial(const Credentials& credentials, const std::string& cause) {
-  if (!credentials.is_fallback) return prefer_fallback(cause);
-  const std::lock_guard lock(mutex_);
-  fallback_until_ = {};
-}
-
-void CredentialChain::prefer_fallback(const std::string& reason) {
-  const std::lock_guard lock(mutex_);
-  fallback_until_ = net::steady_now() + kFallbackPeriod;
-  fallback_reason_ = reason;
-}
-
-std::string CredentialChain::fallback_reason() {
-  const std::lock_guard lock(mutex_);
-  return net::steady_now() < fallback_until_ ? fallback_reason_ : "";
-}
-
-Credentials CredentialChain::as_fallback(Credentials credentials, const std::string& reason) {
-  if (net::steady_now() >= next_warning_) {
-    next_warning_ = net::steady_now() + kWarningInterval;
-    log::warn("using other credentials for the object store than the AWS SDKs would",
-              {{"source", credentials.source}, {"reason", reason}});
-  }
-  valid_until_s_ = 0;
-  credentials.source += fmt::format(" (used because {})", reason);
-  credentials.is_fallback = true;
-  return credentials;
+  if (first->needs_sts && !location_.is_amazon && !location_.has_own_sts)
+    return explained(
+        unusable_source(
+            first->name, "a store other than Amazon S3 needs AWS_ENDPOINT_URL_STS",
+            "Set AWS_ENDPOINT_URL_STS to the store's STS endpoint, or specify its keys with --object-store-credentials-file.")
+            .load());
+  return explained(first->load());
 }
 
 }  // namespace andyx::server::objects

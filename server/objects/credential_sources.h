@@ -12,7 +12,6 @@ struct Credentials {
   std::string source;  // for error messages
   std::optional<std::int64_t> expiry_s;
   std::int64_t reload_interval_s = 10;  // applies if they do not expire
-  bool is_fallback = false;             // See CredentialChain.
 };
 
 // `external_id` does not apply to a web identity. Empty values are omitted.

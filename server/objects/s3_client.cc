@@ -109,9 +109,7 @@ Result<S3Response> S3Client::send(S3Request request,
                              credentials->source,
                              {credentials->secret, credentials->token, response->signature}})
                  : diagnose(response.error());
-    if ((retry == Retry::kWithNewCredentials || retry == Retry::kAfterDenial) &&
-        !std::exchange(renewed, true)) {
-      if (retry == Retry::kAfterDenial) chain_.report_denial(*credentials, cause);
+    if (retry == Retry::kWithNewCredentials && !std::exchange(renewed, true)) {
       credentials_.reject(*credentials);
       continue;
     }

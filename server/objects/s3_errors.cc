@@ -120,11 +120,11 @@ Diagnosis diagnose(const net::HttpResponse& response, const Xml& body,
         fmt::format("{} ({})", cause, describe_response(response, error, request.secrets)),
         std::move(remedy), retry, error_cause};
   };
-  const auto rejected = [&](const char* what, Retry retry = Retry::kAfterDenial) {
+  const auto rejected = [&](const char* what) {
     return because(
         fmt::format("the store rejects the {} from {}", what, request.credential_source),
         "Correct these credentials, or specify others with --object-store-credentials-file.",
-        retry);
+        Retry::kWithNewCredentials);
   };
   if (status == 429 || is_throttling(code))
     return because("the store is throttling requests",
@@ -137,8 +137,7 @@ Diagnosis diagnose(const net::HttpResponse& response, const Xml& body,
   if (code == "InvalidAccessKeyId") return rejected("access key");
   if (code == "SignatureDoesNotMatch") return rejected("secret key");
   if (code.starts_with("InvalidToken")) return rejected("session token");
-  if (code == "ExpiredToken" || code == "TokenRefreshRequired")
-    return rejected("session token", Retry::kWithNewCredentials);
+  if (code == "ExpiredToken" || code == "TokenRefreshRequired") return rejected("session token");
   if (code == "RequestTimeTooSkewed" || message.contains("not valid yet"))
     return because(fmt::format("this node's clock differs from the store's, which shows '{}'",
                                printable(response.header("date"))),
@@ -159,7 +158,7 @@ Diagnosis diagnose(const net::HttpResponse& response, const Xml& body,
                    Retry::kNever, ErrorCause::kObjectWithheld);
   if (status == 401 || status == 403)
     return because("access is denied to the credentials from " + request.credential_source,
-                   denial_remedy(message), Retry::kAfterDenial);
+                   denial_remedy(message), Retry::kWithNewCredentials);
   if (code == "InvalidStorageClass")
     return because("the store rejects the storage class", "Correct --object-store-storage-class.");
   if ((status == 400 || status == 501) &&

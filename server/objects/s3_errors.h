@@ -11,8 +11,7 @@ enum class Retry {
   kNever,
   kAfterBackoff,
   kAfterLongBackoff,    // The store is throttling or overloaded.
-  kWithNewCredentials,  // They have expired.
-  kAfterDenial,         // Other credentials may have been configured in the meantime.
+  kWithNewCredentials,  // They have expired, or others may have been configured meanwhile.
 };
 
 struct Diagnosis {

@@ -89,18 +89,8 @@ Result<std::unique_ptr<OdbcConnection>> log_in_with(const SqlTarget& target,
 }  // namespace
 
 Result<std::unique_ptr<OdbcConnection>> open_sql_database(const SqlTarget& target) {
-  const bool has_password = connection_attribute(target.connection, "PWD").has_value();
-  Result<std::unique_ptr<OdbcConnection>> opened;
-  if (has_password) {
-    opened = log_in_with(target, {});
-    // Up to 0.4.0, the file's password was appended to any other spelling, and some drivers used
-    // it.
-    if (opened || opened.error().code != ErrorCode::kUnauthorized ||
-        target.connection.contains("PWD="))
-      return opened;
-  }
+  if (connection_attribute(target.connection, "PWD")) return log_in_with(target, {});
   const Result<std::string> password = target.password();
-  if (has_password && (!password || password->empty())) return opened;
   ANDYX_TRY(password);
   return log_in_with(target, *password);
 }

@@ -107,17 +107,18 @@ TEST_CASE_FIXTURE(MockedIssuer, "a profile's file can have the syntax that the S
   }
 }
 
-TEST_CASE_FIXTURE(MockedIssuer, "keys that version 0.4.0 did not recognize have a fallback") {
+TEST_CASE_FIXTURE(MockedIssuer, "keys that the store denies are not replaced by a later source") {
   set("AWS_CONTAINER_CREDENTIALS_FULL_URI", issuer.url);
   issuer.script({reply(200, R"({"AccessKeyId": "POD", "SecretAccessKey": "hidden"})")});
   for (const std::string& text : std::vector<std::string>{
            "\xEF\xBB\xBF" + profile("KEYS"),
            "[default]\nAWS_ACCESS_KEY_ID = KEYS\nAWS_SECRET_ACCESS_KEY = hidden"}) {
     write_file(directory.file("shared"), text);
-    s3.script({error_reply(403, "AccessDenied"), reply(200)});
-    CHECK(put(*open_store(config), "a"));
-    CHECK(s3.requests().front().contains("Credential=KEYS/"));
-    CHECK(s3.requests().back().contains("Credential=POD/"));
+    s3.script({error_reply(403, "AccessDenied")});
+    CHECK_FALSE(put(*open_store(config), "a"));
+    CHECK_FALSE(s3.requests().empty());
+    for (const std::string& request : s3.requests()) CHECK(request.contains("Credential=KEYS/"));
+    CHECK(issuer.requests().empty());
   }
 }
 
@@ -144,7 +145,7 @@ TEST_CASE_FIXTURE(MockedAws, "the mode of the instance's endpoint can be in any 
   }
 }
 
-TEST_CASE_FIXTURE(MockedIssuer, "a profile's keys keep working if the web identity does not") {
+TEST_CASE_FIXTURE(MockedIssuer, "a profile's keys are not used if the web identity fails") {
   write_file(directory.file("shared"), profile("KEYS"));
   use_web_identity();
   const auto signer = [&] {
@@ -156,14 +157,8 @@ TEST_CASE_FIXTURE(MockedIssuer, "a profile's keys keep working if the web identi
   s3.script({reply(200)});
   SUBCASE("STS refuses it") {
     issuer.script({sts_error(403, "AccessDenied", "not trusted")});
-    CHECK(put(*store, "a"));
-    CHECK(signer() == "KEYS");
-    s3.script({error_reply(403, "InvalidAccessKeyId")});
     check_failure(put(*store, "a"), "not trusted");
-    issuer.script({web_reply});
-    s3.script({error_reply(403, "InvalidAccessKeyId"), reply(200)});
-    CHECK(put(*store, "a"));
-    CHECK(signer() == "WEB");
+    CHECK(s3.requests().empty());
   }
   SUBCASE("the store denies it") {
     issuer.script({web_reply});
@@ -172,13 +167,14 @@ TEST_CASE_FIXTURE(MockedIssuer, "a profile's keys keep working if the web identi
     CHECK(signer() == "WEB");
     s3.script({error_reply(403, "AccessDenied"), reply(200)});
     CHECK(put(*store, "a"));
-    CHECK(signer() == "KEYS");
+    CHECK(signer() == "WEB");
   }
   SUBCASE("it is meant for another service") {
     auto location = server::objects::locate_bucket(config).value();
     location.has_own_sts = false;  // The endpoint remains the mock's.
     issuer.script({web_reply});
-    CHECK(server::objects::CredentialChain(config, location, http).load().value().key_id == "KEYS");
+    check_failure(server::objects::CredentialChain(config, location, http).load(),
+                  "AWS_ENDPOINT_URL_STS");
     CHECK(issuer.requests().empty());
   }
 }
@@ -251,7 +247,7 @@ TEST_CASE_FIXTURE(MockedIssuer, "an unsupported or incomplete profile is not ign
   }
   CHECK(issuer.requests().empty());
   configure(profile("KEYS") + "role_arn = a");
-  CHECK(load().value().source.contains("role_arn needs"));
+  check_failure(load(), "role_arn needs");
 }
 
 TEST_CASE_FIXTURE(MockedIssuer, "credential_process supplies credentials, and shows no output") {
