@@ -9,6 +9,7 @@ namespace andyx::auth {
 namespace {
 
 constexpr std::size_t kNodeNonceLetters = 24;
+// Version 0.7.0 sends all of its proofs only if the nonce ends with this.
 constexpr std::string_view kAnyMark = "+any";
 constexpr std::string_view kProofField = ",p=";
 
@@ -32,13 +33,8 @@ std::string ClusterProver::first() const {
 }
 
 Result<std::string> ClusterProver::answer(std::string_view challenge) {
-  constexpr std::size_t kMaxPeerBytes = 64;
-  const std::string_view nonce = challenge.substr(0, challenge.find(','));
-  peer_rotates_ = nonce.ends_with(kAnyMark);
-  peer_ = challenge.substr(nonce.size(), kMaxPeerBytes);
   std::string all;
-  for (const auto& secret :
-       peer_rotates_ ? secrets_->accepted() : std::vector{secrets_->guess_for(peer_)}) {
+  for (const auto& secret : secrets_->accepted()) {
     attempts_.push_back({secret, ScramClient(name_, secret->text, acting_for_, nonce_)});
     auto one = attempts_.back().scram.answer(challenge);
     if (!one) return one;
@@ -57,9 +53,7 @@ Status ClusterProver::check(std::string_view last) {
 }
 
 void ClusterProver::rejected() {
-  if (attempts_.empty()) return;
-  was_rejected_ = true;
-  if (!peer_rotates_) secrets_->guess_failed(peer_, attempts_.front().secret);
+  if (!attempts_.empty()) was_rejected_ = true;
 }
 
 std::string challenge_node(ScramServer& scram, const ClusterSecrets& secrets) {

@@ -1,8 +1,7 @@
 // The SCRAM exchange between two nodes, each of which may have several secrets.
 //
-// A node that ends its nonce with "+any" accepts further proofs after the first, each on its own
-// line, and signs with the newest of its secrets that one of them matches. A rotation therefore
-// causes no failed attempt. Versions before 0.7.0 send and accept a single proof.
+// A node accepts further proofs after the first, each on its own line, and signs with the newest of
+// its secrets that one of them matches. A rotation therefore causes no failed attempt.
 //
 // Thread: that of the connection.
 #pragma once
@@ -31,8 +30,6 @@ class ClusterProver {
   bool was_rejected() const { return was_rejected_; }
   // Returns the secret that both nodes have proved, or null.
   const ClusterSecrets::Secret& shared() const { return shared_; }
-  // Returns whether the other node can change its secret without a restart.
-  bool peer_rotates() const { return peer_rotates_; }
 
  private:
   struct Attempt {
@@ -42,10 +39,9 @@ class ClusterProver {
 
   const std::shared_ptr<ClusterSecrets> secrets_;
   const std::string name_, acting_for_, nonce_;
-  std::string peer_;               // identifies the other process by its salt
   std::vector<Attempt> attempts_;  // one for each secret
   ClusterSecrets::Secret shared_;
-  bool peer_rotates_ = false, was_rejected_ = false;
+  bool was_rejected_ = false;
 };
 
 // Returns the challenge of the side that accepts.

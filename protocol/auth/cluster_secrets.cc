@@ -151,8 +151,7 @@ std::optional<std::uint64_t> ClusterSecrets::rotating_since_ms() const {
 
 // ---- Other nodes ----
 
-void ClusterSecrets::note_node(std::uint32_t node, const Secret& shared, bool can_reload,
-                               std::uint64_t now_ms) {
+void ClusterSecrets::note_node(std::uint32_t node, const Secret& shared, std::uint64_t now_ms) {
   const std::lock_guard lock(mutex_);
   if (shared == current_) {
     may_be_incomplete_ = false;
@@ -163,7 +162,6 @@ void ClusterSecrets::note_node(std::uint32_t node, const Secret& shared, bool ca
   Mismatch& mismatch = mismatches_.try_emplace(node, Mismatch{.since_ms = now_ms}).first->second;
   mismatch.noted_ms = now_ms;
   mismatch.shares_secret = shared != nullptr;
-  mismatch.can_reload = can_reload;
 }
 
 ClusterSecrets::Mismatches ClusterSecrets::mismatches(std::uint64_t now_ms,
@@ -172,22 +170,6 @@ ClusterSecrets::Mismatches ClusterSecrets::mismatches(std::uint64_t now_ms,
   std::erase_if(mismatches_,
                 [&](const auto& entry) { return now_ms > entry.second.noted_ms + memory_ms; });
   return mismatches_;
-}
-
-ClusterSecrets::Secret ClusterSecrets::guess_for(const std::string& peer) const {
-  const std::lock_guard lock(mutex_);
-  const std::vector<Secret> all = list();
-  const auto found = guesses_.find(peer);
-  const std::size_t turn = found == guesses_.end() ? 0 : found->second % all.size();
-  return all[all.size() - 1 - turn];
-}
-
-void ClusterSecrets::guess_failed(const std::string& peer, const Secret& guess) {
-  const std::lock_guard lock(mutex_);
-  const std::vector<Secret> all = list();
-  if (all.size() < 2) return;
-  if (guesses_.size() >= kMaxPeers) guesses_.clear();
-  guesses_[peer] = static_cast<std::size_t>(all.end() - std::ranges::find(all, guess));
 }
 
 }  // namespace andyx::auth

@@ -60,21 +60,15 @@ class ClusterSecrets {
   std::optional<std::uint64_t> rotating_since_ms() const;
 
   // Records which secret another node has proved. Null means that it shares none with this node.
-  void note_node(std::uint32_t node, const Secret& shared, bool can_reload, std::uint64_t now_ms);
+  void note_node(std::uint32_t node, const Secret& shared, std::uint64_t now_ms);
   struct Mismatch {
     std::uint64_t since_ms = 0, noted_ms = 0;
     bool shares_secret = false;
-    bool can_reload = true;  // Before 0.7.0, a node reads its secret only at startup.
   };
   using Mismatches = std::map<std::uint32_t, Mismatch>;
   // Returns the nodes that lack the current secret. Links repeat their notes, so a node without one
   // in the last `memory_ms` has stopped, and is forgotten.
   Mismatches mismatches(std::uint64_t now_ms, std::uint64_t memory_ms);
-
-  // Before 0.7.0, a node takes only one proof for each attempt, so the secrets are tried in turn.
-  // Returns the one to try with `peer`, which is any text that identifies the other process.
-  Secret guess_for(const std::string& peer) const;
-  void guess_failed(const std::string& peer, const Secret& guess);
 
  private:
   struct Former {
@@ -99,8 +93,7 @@ class ClusterSecrets {
   Former previous_;               // from its file; null: none
   std::vector<Former> replaced_;  // newest first; bounded by kMaxAccepted
   std::string file_error_;
-  Mismatches mismatches_;                       // at most kMaxPeers
-  std::map<std::string, std::size_t> guesses_;  // likewise; counted from the oldest secret
+  Mismatches mismatches_;  // at most kMaxPeers
 };
 
 }  // namespace andyx::auth

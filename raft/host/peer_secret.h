@@ -24,7 +24,7 @@ struct PeerSecret {
   bool required = false;  // peers that prove neither are refused
 };
 
-// Before 0.7.0, a nonce was shorter, and its sender accepted only one proof in the reply.
+// Version 0.7.0 replies to a shorter nonce with only one of its proofs.
 inline constexpr std::size_t kPeerNonceBytes = 24;
 inline std::string new_peer_nonce() { return auth::random_bytes(kPeerNonceBytes); }
 

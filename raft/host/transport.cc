@@ -138,8 +138,7 @@ void Transport::dial_later(PeerId id) {
 
 void Transport::on_link_closed(PeerLink& link, const Error& reason) {
   const auto serial = link.serial();
-  if (const auto open = challenges_.extract(serial); !open.empty() && open.mapped().guess)
-    secret_.secrets->guess_failed(name(open.mapped().hello.from.id), open.mapped().guess);
+  challenges_.erase(serial);
   proved_.erase(serial);
   // Its own call is still running.
   loop_.at_end_of_turn([this, serial, alive = alive_] {
@@ -286,20 +285,17 @@ void Transport::remember(const PeerLink& link, const Hello& hello, bool is_reply
 
 void Transport::challenge(PeerLink& link, const Hello& hello) {
   const std::string nonce = new_peer_nonce();
-  const auto guess = hello.nonce.size() < kPeerNonceBytes
-                         ? secret_.secrets->guess_for(name(hello.from.id))
-                         : nullptr;
   std::string proofs;
-  for (const auto& secret : guess ? std::vector{guess} : secret_.secrets->accepted()) {
+  for (const auto& secret : secret_.secrets->accepted()) {
     proofs += peer_proof(secret->text, ProofOf::kAnswerer, self_.cluster_id, hello.from.id,
                          self_.id, hello.nonce, nonce);
   }
-  challenges_[link.serial()] = {.nonce = nonce, .hello = hello, .guess = guess};
+  challenges_[link.serial()] = {.nonce = nonce, .hello = hello};
   link.send_reply({.from = self_, .nonce = nonce, .proof = proofs});
 }
 
 void Transport::on_proof(PeerLink& link, const std::string& proof) {
-  Challenge& challenge = challenges_.at(link.serial());
+  const Challenge& challenge = challenges_.at(link.serial());
   const Hello hello = challenge.hello;
   const auto secrets = secret_.secrets->accepted();
   const auto proved = std::ranges::find_if(secrets, [&](const auto& secret) {
@@ -314,7 +310,6 @@ void Transport::on_proof(PeerLink& link, const std::string& proof) {
                               " has a different cluster secret (--cluster-secret-file)",
                    .specific_remedy = "Start all nodes with the same --cluster-secret-file."});
   }
-  challenge.guess = nullptr;
   proved_[link.serial()] = *proved;
   // Others may have come meanwhile.
   if (auto checked = check_hello(link, hello, false); !checked)

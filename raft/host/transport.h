@@ -95,8 +95,6 @@ class Transport final : public PeerLink::Owner {
   struct Challenge {
     std::string nonce;  // ours
     Hello hello{};      // of the one who has dialled
-    // The only secret that was offered to a peer before 0.7.0, until it has proved that secret.
-    std::shared_ptr<const auth::ClusterSecret> guess{};
   };
   std::map<std::uint64_t, Challenge> challenges_;
   std::map<std::uint64_t, std::shared_ptr<const auth::ClusterSecret>> proved_;  // by serial

@@ -46,7 +46,7 @@ frame::Body NodeLink::write_hello(flatbuffers::FlatBufferBuilder& builder) {
   const auto cluster =
       builder.CreateString(pin_.cluster_id.is_zero() ? std::string{} : pin_.cluster_id.text());
   const auto hello = protocol::CreateHello(
-      builder, frame::kOldestProtocolVersion, frame::kProtocolVersion, name, version, cluster, 0, 0,
+      builder, frame::kProtocolVersion, frame::kProtocolVersion, name, version, cluster, 0, 0,
       options_.self, options_.incarnation, false, 0,
       options_.metadata_group ? options_.metadata_group() : 0, false, options_.probe);
   return {static_cast<std::uint8_t>(protocol::Body::Hello), hello.Union()};
@@ -70,7 +70,8 @@ Status NodeLink::hello_answered(NodeFrame frame) {
   peer_ = {.cluster_id = hello->cluster_id() == nullptr ? "" : hello->cluster_id()->str(),
            .node = hello->node_id(),
            .incarnation = hello->incarnation(),
-           .abilities = hello->abilities()};
+           .abilities = hello->abilities(),
+           .server_version = flatbuffers::GetString(hello->server_version())};
   if (options_.must_prove && options_.credentials && !wants_proof()) {
     return fail(ErrorCode::kUnauthorized,
                 address().text() + " is not configured with a cluster secret",
@@ -105,9 +106,6 @@ Status NodeLink::check_peer() const {
 void NodeLink::came_up() {
   silent_looks_ = 0;
   look_every(options_.keep_alive_ms);
-  for (const auto& [id, abilities] : std::exchange(asked_early_, {})) {
-    if (!able(abilities)) refuse_unsent(id, unable_error());
-  }
   if (!ended()) owner_.link_up(*this);
 }
 
@@ -138,7 +136,6 @@ void NodeLink::look(bool received, bool sent) {
 }
 
 void NodeLink::went_down(const Error& reason) {
-  std::erase_if(asked_early_, [this](const auto& asked) { return !is_unsent(asked.first); });
   connect_again();
   owner_.link_down(*this, reason);
 }
@@ -160,7 +157,6 @@ void NodeLink::proof_ended(const link::Proof& proof) {
   const auto& prover = proof.cluster();
   if (!prover) return;
   secret_ = prover->shared();
-  peer_rotates_ = prover->peer_rotates();
   secrets_differ_ = prover->was_rejected();
   if (secret_ || secrets_differ_) note_secret(secret_);
 }
@@ -170,8 +166,7 @@ void NodeLink::note_secret(const std::shared_ptr<const auth::ClusterSecret>& sha
   const bool is_self =
       options_.probe ? peer_.incarnation == options_.incarnation : peer_.node == options_.self;
   if (!is_self)
-    options_.credentials->cluster_secrets->note_node(peer_.node, shared, peer_rotates_,
-                                                     net::boottime_ms());
+    options_.credentials->cluster_secrets->note_node(peer_.node, shared, net::boottime_ms());
 }
 
 void NodeLink::follow_rotation() {
@@ -182,7 +177,6 @@ void NodeLink::follow_rotation() {
       secret_ == options_.credentials->cluster_secrets->current())
     return;
   next_proof_ms_ = loop().now_ms() + kProofIntervalMs;
-  if (!peer_rotates_) return note_secret(secret_);
   new_proof_.emplace(*options_.credentials);
   send_proof([this](auto& builder) { return new_proof_->write_first(builder); });
 }
@@ -202,8 +196,7 @@ void NodeLink::send_proof(const NodeLinks::Fill& fill) {
 
 // ---- Requests ----
 
-Status NodeLink::check(std::uint64_t abilities) const {
-  if (up() && !able(abilities)) return std::unexpected(unable_error());
+Status NodeLink::check() const {
   if (open_requests() < limits::kMaxNodeLinkCalls &&
       unsent_bytes() < limits::kMaxNodeLinkQueuedBytes)
     return {};
@@ -213,14 +206,8 @@ Status NodeLink::check(std::uint64_t abilities) const {
                                           " bytes are waiting to be sent");
 }
 
-Error NodeLink::unable_error() const {
-  return {ErrorCode::kUnsupportedVersion,
-          address().text() + " runs an older version that does not support this request"};
-}
-
-void NodeLink::call(std::uint64_t id, std::uint64_t abilities, frame::OutFrame frame,
-                    std::uint32_t timeout_ms, NodeLinks::Done done) {
-  if (!up() && abilities != 0) asked_early_.emplace_back(id, abilities);
+void NodeLink::call(std::uint64_t id, frame::OutFrame frame, std::uint32_t timeout_ms,
+                    NodeLinks::Done done) {
   submit(id, std::move(frame), std::max(timeout_ms, 1u), std::move(done));
 }
 

@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
+#include "protocol/frame/abilities.h"
 #include "protocol/link/request_link.h"
 #include "server/cluster/node_links.h"
 
@@ -52,11 +52,11 @@ class NodeLink final : public link::RequestLink {
   // was connected to another address, or does not fit the pin, is closed first.
   void repin(net::Address address, NodePin pin);
 
-  // May one more request be sent that needs these abilities? kOverloaded, kUnsupportedVersion.
-  Status check(std::uint64_t abilities) const;
+  // Returns kOverloaded unless one more request may be sent.
+  Status check() const;
   // After check(). `id`: the frame's correlation id, from new_id().
-  void call(std::uint64_t id, std::uint64_t abilities, frame::OutFrame frame,
-            std::uint32_t timeout_ms, NodeLinks::Done done);
+  void call(std::uint64_t id, frame::OutFrame frame, std::uint32_t timeout_ms,
+            NodeLinks::Done done);
   using RequestLink::new_id;
   bool can_tell() const;
   void tell(frame::OutFrame frame) { send(std::move(frame)); }  // while can_tell()
@@ -76,9 +76,6 @@ class NodeLink final : public link::RequestLink {
   void went_down(const Error& reason) override;
   link::ReplyError error_of_open(const Error& reason, bool was_sent) const override;
 
-  bool able(std::uint64_t abilities) const { return (abilities & ~peer_.abilities) == 0; }
-  Error unable_error() const;
-
   // During a rotation, the link proves the new secret without reconnecting, because the controller
   // takes a closed connection as a sign that its node has failed.
   void follow_rotation();
@@ -90,13 +87,10 @@ class NodeLink final : public link::RequestLink {
   Owner& owner_;
   NodeHello peer_;
   std::shared_ptr<const auth::ClusterSecret> secret_;  // that both sides have proved; null: none
-  bool peer_rotates_ = false;
   bool secrets_differ_ = false;           // The latest handshake failed for that reason.
   std::optional<link::Proof> new_proof_;  // in progress while the link is up
   std::uint64_t next_proof_ms_ = 0;
   std::uint32_t silent_looks_ = 0;  // in a row
-  // What was asked before it was known who is there: (id, abilities).
-  std::vector<std::pair<std::uint64_t, std::uint64_t>> asked_early_;
 };
 
 }  // namespace andyx::server

@@ -23,8 +23,6 @@ class Links final : public NodeLinks, public NodeLink::Owner {
 
   void image_moved(const Image& image) override;
   void call(NodeId to, const Fill& fill, std::uint32_t timeout_ms, Done done) override;
-  void call_able(NodeId to, std::uint64_t abilities, const Fill& fill, std::uint32_t timeout_ms,
-                 Done done) override;
   void call(const net::Address& to, const Fill& fill, std::uint32_t timeout_ms, Done done) override;
   bool tell(NodeId to, const Fill& fill) override;
   std::optional<NodeHello> hello_at(const net::Address& address) const override {
@@ -51,8 +49,7 @@ class Links final : public NodeLinks, public NodeLink::Owner {
   NodePin pin_of(const NodeRecord& record) const {
     return {record.id, cluster_id_, record.incarnation};
   }
-  void submit(NodeLink& link, std::uint64_t needs, const Fill& fill, std::uint32_t timeout_ms,
-              Done done);
+  void submit(NodeLink& link, const Fill& fill, std::uint32_t timeout_ms, Done done);
   void refuse_later(Done done, Error error);
   void at_end_of_turn(void (Links::*work)());
   void answer_refused();
@@ -186,11 +183,6 @@ void Links::link_down(NodeLink& link, const Error& reason) {
 // ---- Requests ----
 
 void Links::call(NodeId to, const Fill& fill, std::uint32_t timeout_ms, Done done) {
-  call_able(to, 0, fill, timeout_ms, std::move(done));
-}
-
-void Links::call_able(NodeId to, std::uint64_t abilities, const Fill& fill,
-                      std::uint32_t timeout_ms, Done done) {
   if (closing_) return done(fail(ErrorCode::kShuttingDown, "this node is shutting down"));
   NodeLink* link = link_to(to);
   if (link == nullptr) {
@@ -198,7 +190,7 @@ void Links::call_able(NodeId to, std::uint64_t abilities, const Fill& fill,
                         {ErrorCode::kUnreachable,
                          "this node does not know the address of node " + std::to_string(to)});
   }
-  submit(*link, abilities, fill, timeout_ms, std::move(done));
+  submit(*link, fill, timeout_ms, std::move(done));
 }
 
 void Links::call(const net::Address& to, const Fill& fill, std::uint32_t timeout_ms, Done done) {
@@ -221,7 +213,7 @@ void Links::call(const net::Address& to, const Fill& fill, std::uint32_t timeout
     found = guests_.emplace(key, Guest{.link = std::move(link)}).first;
   }
   found->second.used = true;
-  submit(*found->second.link, 0, fill, timeout_ms, std::move(done));
+  submit(*found->second.link, fill, timeout_ms, std::move(done));
 }
 
 bool Links::tell(NodeId to, const Fill& fill) {
@@ -232,9 +224,8 @@ bool Links::tell(NodeId to, const Fill& fill) {
   return true;
 }
 
-void Links::submit(NodeLink& link, std::uint64_t needs, const Fill& fill, std::uint32_t timeout_ms,
-                   Done done) {
-  if (auto may = link.check(needs); !may) return refuse_later(std::move(done), may.error());
+void Links::submit(NodeLink& link, const Fill& fill, std::uint32_t timeout_ms, Done done) {
+  if (auto may = link.check(); !may) return refuse_later(std::move(done), may.error());
   const auto id = link.new_id();
   auto frame = writer_.write(id, fill);
   if (frame.size_bytes() > limits::kMaxFrameBytes) {
@@ -242,7 +233,7 @@ void Links::submit(NodeLink& link, std::uint64_t needs, const Fill& fill, std::u
                                           "a request of " + std::to_string(frame.size_bytes()) +
                                               " bytes exceeds the maximum frame size"});
   }
-  link.call(id, needs, std::move(frame), timeout_ms, std::move(done));
+  link.call(id, std::move(frame), timeout_ms, std::move(done));
 }
 
 void Links::refuse_later(Done done, Error error) {

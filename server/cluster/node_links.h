@@ -14,7 +14,6 @@
 
 #include "frame_generated.h"
 #include "protocol/base/error.h"
-#include "protocol/frame/abilities.h"
 #include "protocol/frame/frame_writer.h"
 #include "protocol/link/proof.h"
 #include "protocol/link/reply.h"
@@ -33,6 +32,7 @@ struct NodeHello {
   NodeId node = 0;
   std::uint64_t incarnation = 0;
   std::uint64_t abilities = 0;
+  std::string server_version{};
 };
 
 struct NodeLinksOptions {
@@ -96,10 +96,6 @@ class NodeLinks {
   // id; to a cluster where the image has one. The link is closed when it was idle for some seconds.
   virtual void call(const net::Address& to, const Fill& fill, std::uint32_t timeout_ms,
                     Done done) = 0;
-  // The same of a node that has these abilities: kUnsupportedVersion of others, and nothing is
-  // sent.
-  virtual void call_able(NodeId to, std::uint64_t abilities, const Fill& fill,
-                         std::uint32_t timeout_ms, Done done) = 0;
   // A frame that is not answered (correlation id 0). False: not sent, because the link is not up
   // (it is being made then) or its queue is full.
   virtual bool tell(NodeId to, const Fill& fill) = 0;
