@@ -11,7 +11,7 @@
 name: andyx-cluster
 
 x-node: &node
-  image: localhost/andyx:0.7.0
+  image: localhost/andyx:0.8.0
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 1m

@@ -6,7 +6,7 @@
 name: andyx
 services:
   andyx:
-    image: localhost/andyx:0.7.0
+    image: localhost/andyx:0.8.0
     pull_policy: never
     restart: unless-stopped
     stop_grace_period: 1m
