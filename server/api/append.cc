@@ -115,16 +115,11 @@ std::expected<void, AppendRefusal> check(CoreLoop& here, const std::shared_ptr<c
     return refused({.code = ErrorCode::kBadArgument,
                     .message = "the value of acks is unknown",
                     .specific_remedy = "Set acks to none, main or quorum."});
-  if (request.conditions) {
-    const Status usable =
-        require_feature_level(here.image(), FeatureLevel::kSecondFailure, "a conditional write");
-    if (!usable) return refused(usable.error());
-    if (request.conditions->keys.size() > limits::kMaxConditionsPerWrite)
-      return refused({.code = ErrorCode::kLimitReached,
-                      .message = "a write can have at most " +
-                                 std::to_string(limits::kMaxConditionsPerWrite) + " conditions",
-                      .specific_remedy = "Divide the messages among several writes."});
-  }
+  if (request.conditions && request.conditions->keys.size() > limits::kMaxConditionsPerWrite)
+    return refused({.code = ErrorCode::kLimitReached,
+                    .message = "a write can have at most " +
+                               std::to_string(limits::kMaxConditionsPerWrite) + " conditions",
+                    .specific_remedy = "Divide the messages among several writes."});
   if (topic) sample_partitioner(here, *topic, request.partition, request.batch);
   return {};
 }
@@ -215,10 +210,10 @@ void append(Admitted<Action::kProduce> admitted, AppendRequest request, AppendDo
 void append_mirrored(Admitted<Action::kMirrorAppend> admitted, std::uint32_t partition,
                      MirrorRequest request, Done<MirrorState> done) {
   const TopicId topic = admitted.resource().topic;
-  Status valid = require_feature_level(admitted.image(), FeatureLevel::kSecondFailure, "mirroring");
-  if (const auto known = admitted.image().find_topic(topic); valid && known && !request.inspect)
-    valid = check_active(*known);
-  if (!valid) return done(std::unexpected(valid.error()));
+  if (const auto known = admitted.image().find_topic(topic); known && !request.inspect) {
+    const Status active = check_active(*known);
+    if (!active) return done(std::unexpected(active.error()));
+  }
   if (request.note && request.note->size() > MirrorNote::kMaxBytes)
     return done(fail(ErrorCode::kBadArgument, "the note exceeds the limit of 1024 bytes",
                      "Send a shorter note."));

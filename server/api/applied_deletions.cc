@@ -169,8 +169,6 @@ std::string RequiredDeletions::missing(const AppliedDeletions& applied, const Im
     if (has_deleted && replica.internal_start >= main->second.outputs_end) continue;
     const std::string name = name_of_partition_id(image, replica.partition);
     if (has_deleted) return fmt::format("its replica of {} still has copies of outputs", name);
-    if (main == mains_.end() && has_outdated_node_)
-      return fmt::format("{} has no available main that runs version 0.4.0 or later", name);
     return main == mains_.end() ? fmt::format("the main of {} is unavailable", name)
                                 : fmt::format("its replica of {} is behind the main", name);
   }

@@ -35,15 +35,12 @@ void collect_applied_deletions(CoreLoop& here, Done<AppliedDeletions> done);
 class RequiredDeletions {
  public:
   void add(NodeId node, const AppliedDeletions& applied);
-  // Records that a node is too old to report its replicas.
-  void add_outdated_node() { has_outdated_node_ = true; }
   // Returns what a node lacks, or an empty string. `image` provides the names of partitions.
   std::string missing(const AppliedDeletions& applied, const Image& image) const;
 
  private:
   std::unordered_map<NodeId, Position> versions_;
   std::unordered_map<PartitionId, AppliedDeletions::Replica> mains_;
-  bool has_outdated_node_ = false;
 };
 
 }  // namespace andyx::server

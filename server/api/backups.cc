@@ -19,7 +19,6 @@ namespace {
 
 void ask_backup_controller(CoreLoop& here, BackupRequest request, Done<BackupState> done) {
   constexpr std::uint32_t kBackupCallMs = 120'000;  // finding a topic can take many downloads
-  ANDYX_TRY_DONE(done, require_feature_level(here.image(), FeatureLevel::kLongRunning, "a backup"));
   ask_controller(here, backup_call(kBackupCallMs), std::move(request),
                  [&here, done = std::move(done)](Result<BackupResponse> response) mutable {
                    ANDYX_TRY_DONE(done, response);
@@ -64,9 +63,6 @@ void request_backup(Admitted<Action::kBackupCreate> admitted, bool take_over, bo
     if (take_over)
       return done(fail(ErrorCode::kBadArgument, "a verification cannot take the object store over",
                        "Specify either take_over or verify."));
-    ANDYX_TRY_DONE(done,
-                   require_feature_level(admitted.loop().image(), FeatureLevel::kVisibleProblems,
-                                         "verifying backups on request"));
     return ask_backup_controller(admitted.loop(), {.step = BackupStep::kVerify}, std::move(done));
   }
   ask_backup_controller(admitted.loop(),

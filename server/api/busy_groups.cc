@@ -24,8 +24,8 @@ void note_busy(CoreLoop& here, const BusyGroup& request, Done<BusyGroup> done) {
 
 }  // namespace
 
-constexpr CallType<BusyGroup, BusyGroup> kBusyGroupCall = shared_call<CallId::kBusyGroup>(
-    {.level = FeatureLevel::kVersion070, .skips_offline = true}, note_busy);
+constexpr CallType<BusyGroup, BusyGroup> kBusyGroupCall =
+    shared_call<CallId::kBusyGroup>({.skips_offline = true}, note_busy);
 
 BusyGroup busy_group(std::string_view name_space, std::string_view id) {
   return {XXH3_64bits_withSeed(id.data(), id.size(),

@@ -43,14 +43,12 @@ Status check_joining(const Image& image, const NodeSpec& node, const std::string
                 "an empty data directory.");
   }
   const auto known = image.find_node(node.node_id);
-  const bool may_replace = node.empty && image.feature_level >= FeatureLevel::kSafeDefaults;
-  if (known != nullptr && known->disk_id != node.disk_id && !may_replace) {
-    return fail(
-        ErrorCode::kNodeConflict,
-        "node id " + std::to_string(node.node_id) + " is already used by the node at " +
-            net::Address{known->host, known->port}.text() + " with disk id " +
-            known->disk_id.text(),
-        "Use that node's data directory, or a new --node-id. Until every node runs version 0.3.0, a lost disk cannot be replaced under the same id: start the node with a new id, then drain and remove the old one.");
+  if (known != nullptr && known->disk_id != node.disk_id && !node.empty) {
+    return fail(ErrorCode::kNodeConflict,
+                "node id " + std::to_string(node.node_id) + " is already used by the node at " +
+                    net::Address{known->host, known->port}.text() + " with disk id " +
+                    known->disk_id.text(),
+                "Use that node's data directory, or a new --node-id.");
   }
   return known != nullptr && !node.empty ? Status{} : check_metadata_store(image, node);
 }

@@ -116,8 +116,8 @@ void attach_consumer(Admitted<Action::kSubscribe> admitted, ConsumerRequest requ
         (*found)->expect_consumer();
     });
   }
-  const auto policy = requested_policy(here.image(), request.queue,
-                                       {.delete_after_idle_ms = request.delete_after_idle_ms});
+  const auto policy =
+      requested_policy(request.queue, {.delete_after_idle_ms = request.delete_after_idle_ms});
   if (!policy) return done(std::unexpected(policy.error()));
   Attaching attaching{
       .topic = (*topic)->id,
@@ -258,8 +258,7 @@ struct StreamOpening : StreamRequest {
   SubscriptionId subscription = 0;
 };
 
-// Removes the session if the cluster cannot store it yet.
-Status check_claims(const Image& image, StreamRequest& request) {
+Status check_claims(StreamRequest& request) {
   auto& claims = request.claims->requested;
   if (claims.size() > limits::kMaxClaims ||
       std::ranges::adjacent_find(claims, std::ranges::greater_equal{},
@@ -270,13 +269,6 @@ Status check_claims(const Image& image, StreamRequest& request) {
                     limits::kMaxClaims));
   if (request.options.worker && request.options.session == 0)
     return fail(ErrorCode::kBadArgument, "the stream of a worker must specify a session");
-  if (image.feature_level < FeatureLevel::kVersion070) {
-    if (request.options.worker)
-      return fail(ErrorCode::kUnsupportedVersion,
-                  "workers require feature level 5, which this cluster has not reached",
-                  "Upgrade all nodes to version 0.7.0 or later, and finish the upgrade.");
-    request.options.session = 0;
-  }
   if (request.options.session == 0) claims.clear();
   return {};
 }
@@ -347,7 +339,7 @@ void open_stream(Admitted<Action::kStreamOpen> admitted, const StreamRequest& as
         "the ack timeout exceeds the limit of " + std::to_string(limits::kMaxAckTimeoutMs) + " ms",
         "Use a shorter ack timeout, and extend it for messages that need more time."));
   }
-  ANDYX_TRY_DONE(done, check_claims(here.image(), request));
+  ANDYX_TRY_DONE(done, check_claims(request));
   open_stream(session, request, false, std::move(done));
 }
 

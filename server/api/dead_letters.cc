@@ -36,9 +36,7 @@ Status check_request(const Image& image, const Topic& source, const DeadLetterRe
                 "Produce the current value of each key again, then discard the dead letters.");
   }
   if (request.action == DeadLetterAction::redrive) ANDYX_TRY(check_writable(image, source));
-  if (auto active = check_active(source); !active) return active;
-  return require_feature_level(image, FeatureLevel::kSafeDefaults,
-                               "handling dead letters in the server");
+  return check_active(source);
 }
 
 // Requires what a client would need to do the same work itself.
@@ -57,8 +55,7 @@ Status check_permissions(Session& session, TopicId source, const std::string& de
   return {};
 }
 
-// Calls `ready` on `here` when the subscription that tracks handled dead letters exists. It is
-// created with the properties that the CLI of earlier versions expects.
+// Calls `ready` on `here` when the subscription that tracks handled dead letters exists.
 void ensure_redrive_subscription(CoreLoop& here, const Topic& dead, StatusDone ready) {
   if (dead.subscriptions.find(kRedriveSubscription)) return ready({});
   here.node().controller->propose_subscription(

@@ -60,9 +60,7 @@ class ErasureRequest : public std::enable_shared_from_this<ErasureRequest> {
     available_.erase(node);
     const auto selected = state_.nodes.find(node);
     if (selected == state_.nodes.end()) return;
-    selected->second.note = error.code == ErrorCode::kUnsupportedVersion
-                                ? "the node must be upgraded to version 0.4.0 or later"
-                                : "the node is unavailable: " + error.message;
+    selected->second.note = "the node is unavailable: " + error.message;
     deadline_ms_ = 0;  // Waiting for the others cannot make the erasure complete.
   }
 
@@ -72,7 +70,6 @@ class ErasureRequest : public std::enable_shared_from_this<ErasureRequest> {
         required_.add(node, *applied);
         continue;
       }
-      if (applied.error().code == ErrorCode::kUnsupportedVersion) required_.add_outdated_node();
       set_unavailable(node, applied.error());
     }
     bool behind = false;

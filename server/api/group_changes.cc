@@ -70,10 +70,6 @@ GroupError apply_edit(GroupCoordinator& coordinator, const GroupEdit& edit) {
 void edit_group(CoreLoop& here, GroupEdit edit, StatusDone done) {
   if (edit.kind != GroupEditKind::commit && !here.image().group_topic())
     return done(status_of_edit(GroupError::kUnknownGroup));
-  if (Status supported = require_feature_level(here.image(), FeatureLevel::kLongRunning,
-                                               "changing a group without a Kafka client");
-      !supported)
-    return done(supported);
   const std::uint32_t partition = group_partition(edit.group, kGroupPartitions);
   locate_coordinator(
       here, partition,
@@ -199,9 +195,6 @@ void reset_group(Admitted<Action::kGroupConsume> admitted, GroupReset reset,
   Status allowed = check_namespace(group.name_space);
   if (allowed) allowed = status_of_edit(check_group_id(group.id));
   if (allowed) allowed = session.access().check(session, Right::kConsume, place);
-  if (allowed && (reset.positions || reset.forward_only))
-    allowed = require_feature_level(admitted.image(), FeatureLevel::kSecondFailure,
-                                    "copying the offsets of a group");
   if (!reset.dry_run)
     tell_audit(session, "group reset", group.name_space + '/' + group.id, allowed, reset.topic);
   if (!allowed) return done(std::unexpected(allowed.error()));

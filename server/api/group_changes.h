@@ -28,7 +28,7 @@ struct GroupReset {
   protocol::Start to;
   std::int32_t partition = -1;  // -1: all
   bool dry_run = false;
-  // The following members require feature level 3, and a consumer group.
+  // The following members require a consumer group.
   // These apply instead of `to` and `partition`. An offset is lowered to its partition's end.
   std::optional<GroupOffsets> positions{};
   bool forward_only = false;  // changes nothing if an offset would move back

@@ -200,11 +200,6 @@ void check_share_group_empty(const Admission& admitted, bool create, Done<GroupE
                                     });
 }
 
-Status check_group_config_level(const Image& image, std::string_view name) {
-  if (name != kShareKeyOrdered && !name.starts_with("share.release.backoff.")) return {};
-  return require_feature_level(image, FeatureLevel::kVisibleProblems, name);
-}
-
 void configure_group(Admitted<Action::kGroupConfigSet> admitted,
                      std::vector<std::pair<std::string, std::string>> values, StatusDone done) {
   GroupKey key = group_key_of(admitted);
@@ -216,13 +211,6 @@ void configure_group(Admitted<Action::kGroupConfigSet> admitted,
   });
   Status valid = check_namespace(key.name_space);
   if (valid) valid = check_group_settings(after);
-  if (valid && (after.contains(std::string(kShareFilterWhere)) ||
-                after.contains(std::string(kShareFilterKey))))
-    valid = require_feature_level(admitted.image(), FeatureLevel::kLongRunning,
-                                  "a filter on a share group");
-  for (const auto& [name, value] : after) {
-    if (valid) valid = check_group_config_level(admitted.image(), name);
-  }
   if (!valid) return done(valid);
   propose(admitted.loop(),
           ConfigureGroupCommand{std::move(key.name_space), std::move(key.id), std::move(values)},

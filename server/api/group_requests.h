@@ -64,7 +64,4 @@ void check_share_group_empty(const Admission& admitted, bool create, Done<GroupE
 void configure_group(Admitted<Action::kGroupConfigSet> admitted,
                      std::vector<std::pair<std::string, std::string>> values, StatusDone done);
 
-// Returns kUnsupportedVersion if a node of the cluster could ignore this back-off or key order.
-Status check_group_config_level(const Image& image, std::string_view name);
-
 }  // namespace andyx::server

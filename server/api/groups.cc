@@ -100,8 +100,7 @@ class GroupLister : public std::enable_shared_from_this<GroupLister> {
       if (wanted_.matches && !wanted_.matches(view.key)) continue;
       listing_.more = listing_.groups.size() >= wanted_.limit || bytes_ >= limits::kMiB;
       if (listing_.more) return done_(std::move(listing_));
-      // A coordinator before version 0.4.0 ignores the id.
-      if (!is_single() || view.key.id == wanted_.id) add(*session, std::move(view));
+      add(*session, std::move(view));
     }
     if (last) return read(partition, *last);
     if (!is_single()) return read_after(partition);

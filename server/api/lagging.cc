@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "protocol/base/blocked_reason.h"
-#include "protocol/frame/abilities.h"
 #include "server/api/own_problems.h"
 #include "server/api/read_budget.h"
 #include "server/api/released_calls.h"
@@ -309,22 +308,16 @@ void collect_lagging(CoreLoop& here, LaggingQuery query, LaggingDone done) {
   if (controller != 0 && std::ranges::count(nodes, controller) == 0) nodes.push_back(controller);
   auto call = kLaggingCall;
   if (query.problems_only) {
-    call.rules.abilities = kListsProblems;  // An older node would survey its subscriptions.
-    call.rules.timeout_ms /= 2;             // Descriptions wait for this.
+    call.rules.timeout_ms /= 2;  // Descriptions wait for this.
     for (const NodeRecord& node : here.image().nodes) {
       if (node.alive && std::ranges::count(nodes, node.id) == 0) nodes.push_back(node.id);
     }
   }
-  ask_each(
-      here, call, nodes, query,
-      [skips_older = query.problems_only, done = std::move(done)](Responses<Lagging> all) mutable {
-        Gathering sum;
-        for (auto& [node, response] : all) {
-          if (response || !skips_older || response.error().code != ErrorCode::kUnsupportedVersion)
-            sum.add(node, std::move(response));
-        }
-        done(sum.release());
-      });
+  ask_each(here, call, nodes, query, [done = std::move(done)](Responses<Lagging> all) mutable {
+    Gathering sum;
+    for (auto& [node, response] : all) sum.add(node, std::move(response));
+    done(sum.release());
+  });
 }
 
 }  // namespace andyx::server

@@ -39,16 +39,6 @@ bool is_quota(std::string_view key) {
   return std::ranges::find(kQuotaKeys, key, &QuotaKey::key) != std::ranges::end(kQuotaKeys);
 }
 
-// Nodes of the first version refuse it.
-bool is_later(const std::pair<std::string, std::string>& setting) {
-  const auto& [key, value] = setting;
-  const auto known = find_setting(key, Level::kTenant);
-  if (!known) return false;
-  const std::string_view name = (*known)->key;
-  const bool guards = name == setting::kAuthorization || name == setting::kEncryption;
-  return is_quota(name) || (guards && !value.empty() && value != "false");
-}
-
 // The metadata know the bound of every node; this one may have a lower one.
 Status check_here(const Node& node, std::string_view key, std::string_view value) {
   if (key == setting::kTiering && is_on(value) && !node.remote)
@@ -183,8 +173,6 @@ Result<LevelDescription> describe(const Admission& admitted) {
 
 void change_cluster_settings(CoreLoop& here, const Settings& settings,
                              Done<LevelDescription> done) {
-  ANDYX_TRY_DONE(done, require_feature_level(here.image(), FeatureLevel::kVersion070,
-                                             "a setting of the cluster"));
   ConfigureClusterCommand command;
   for (const auto& [key, value] : settings) {
     if (key != setting::kReadOnly)
@@ -281,9 +269,6 @@ void change_description(Admitted<Action::kLevelCreate> admitted, std::string des
                         Done<LevelDescription> done) {
   const auto path = LevelPath::parse(admitted.resource().path, Level::kComponent);
   ANDYX_TRY_DONE(done, path);
-  // An older controller would ignore only_description.
-  ANDYX_TRY_DONE(done, require_feature_level(admitted.image(), FeatureLevel::kVisibleProblems,
-                                             "changing a description"));
   CoreLoop& here = admitted.loop();
   here.node().controller->propose(CreateScopeCommand{path->path, std::move(description), true},
                                   then_describe(here, *path, std::move(done)));
@@ -319,11 +304,9 @@ void change_settings(Admitted<Action::kSettingsSet> admitted, Done<LevelDescript
     if (auto may = check_cluster_administrator(admitted.session(), setting::kUserNames); !may)
       return done(std::unexpected(may.error()));
   }
-  const bool later = std::ranges::any_of(settings, is_later);
   SetSettingsCommand command{path->path, settings};
   with_level(here, *path, then_describe(here, *path, std::move(done), settings),
-             [&here, later, command = std::move(command)](StatusDone described) mutable {
-               if (later) return propose_to_current(here, std::move(command), std::move(described));
+             [&here, command = std::move(command)](StatusDone described) {
                propose_policy(here, command, std::move(described));
              });
 }

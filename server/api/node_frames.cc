@@ -1,12 +1,10 @@
 // Defines the calls of released_calls.h that collect the state of nodes and of the cluster.
-#include "protocol/frame/abilities.h"
 #include "server/api/released_calls.h"
 #include "server/api/status_problems.h"
 #include "server/api/upgrade.h"
 #include "server/broker/activity/activity_survey.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/calls/shared_call.h"
-#include "server/core/cluster/released_notes.h"
 
 namespace andyx::server {
 namespace {
@@ -14,12 +12,9 @@ namespace {
 // A client's request stays open meanwhile, so this must be well below its timeout.
 constexpr std::uint32_t kErasureCallMs = 5'000;
 
-constexpr CallRules survey_rules(protocol::Body response, std::uint64_t abilities,
+constexpr CallRules survey_rules(protocol::Body response,
                                  std::uint32_t timeout_ms = limits::kNodeGatherMs) {
-  return {.response = response,
-          .timeout_ms = timeout_ms,
-          .abilities = abilities,
-          .skips_offline = true};
+  return {.response = response, .timeout_ms = timeout_ms, .skips_offline = true};
 }
 
 Problems read_problems(
@@ -49,20 +44,6 @@ Problems read_problems(
   return all;
 }
 
-Problems read_released_notes(const protocol::ClusterStatusReply& reply) {
-  using flatbuffers::GetString;
-  std::vector<std::string> notes;
-  if (reply.notes() != nullptr) {
-    for (const auto* note : *reply.notes()) notes.push_back(note->str());
-  } else if (!GetString(reply.note()).empty()) {  // from a controller before 0.3.0
-    notes = {reply.note()->str()};
-  }
-  std::vector<ReleasedNodeNote> nodes;
-  for (const protocol::ClusterNode* node : *reply.nodes())
-    nodes.push_back({node->node_id(), GetString(node->status()), GetString(node->note())});
-  return released_status_problems(notes, nodes);
-}
-
 Result<Lagging> read_lagging(const protocol::Frame& frame, const LaggingQuery& query) {
   using flatbuffers::GetString;
   const auto& reply = *frame.body_as_LaggingReply();
@@ -70,15 +51,6 @@ Result<Lagging> read_lagging(const protocol::Frame& frame, const LaggingQuery& q
   lagging.problems = read_problems(reply.problems());
   lagging.recorded = read_problems(reply.recorded());
   lagging.omitted_problems = reply.omitted();
-  if (reply.problems() == nullptr && reply.warnings() != nullptr) {
-    for (const auto* warning : *reply.warnings()) {
-      Problem& one = lagging.problems.emplace_back(problem_kind(GetString(warning->code())),
-                                                   GetString(warning->summary()),
-                                                   GetString(warning->remedy()));
-      one.subject = GetString(warning->subject());
-      one.tenant = GetString(warning->tenant());
-    }
-  }
   if (reply.subscriptions() == nullptr) return lagging;
   for (const auto* one : *reply.subscriptions()) {
     if (const auto topic = query.image->find_topic(one->topic_id())) {
@@ -134,7 +106,8 @@ Result<AppliedDeletions> read_deletions(const protocol::Frame& frame, const Noth
   AppliedDeletions applied{.version = reply.version(), .closed_logs = reply.closed_logs()};
   for (const protocol::ReplicaStart* one : *reply.replicas())
     applied.replicas.push_back({one->partition_id(), one->start_offset(), one->serving()});
-  if (reply.internal_starts() == nullptr || reply.outputs_ends() == nullptr) return applied;
+  if (reply.internal_starts() == nullptr || reply.outputs_ends() == nullptr)
+    return malformed_response();
   const flatbuffers::uoffset_t replicas = reply.replicas()->size();
   if (reply.internal_starts()->size() != replicas || reply.outputs_ends()->size() != replicas)
     return malformed_response();
@@ -148,7 +121,7 @@ Result<AppliedDeletions> read_deletions(const protocol::Frame& frame, const Noth
 }  // namespace
 
 constexpr CallType<ActivityQuery, ActivityReport> kActivityCall{
-    survey_rules(protocol::Body::ActivityReply, kReportsActivity),
+    survey_rules(protocol::Body::ActivityReply),
     [](CoreLoop& here, const ActivityQuery& query, Done<ActivityReport> done) {
       survey_node(here, query, std::move(done));
     },
@@ -160,7 +133,7 @@ constexpr CallType<ActivityQuery, ActivityReport> kActivityCall{
     }};
 
 constexpr CallType<LaggingQuery, Lagging> kLaggingCall{
-    survey_rules(protocol::Body::LaggingReply, kTellsLagging), lagging_here,
+    survey_rules(protocol::Body::LaggingReply), lagging_here,
     [](flatbuffers::FlatBufferBuilder& builder, const LaggingQuery& query) {
       return node_body(
           protocol::Body::LaggingList,
@@ -170,7 +143,7 @@ constexpr CallType<LaggingQuery, Lagging> kLaggingCall{
     read_lagging};
 
 constexpr CallType<CompactionRequest, TopicCompactionState> kCompactionCall{
-    survey_rules(protocol::Body::CompactionReply, 0), compaction_here,
+    survey_rules(protocol::Body::CompactionReply), compaction_here,
     [](flatbuffers::FlatBufferBuilder& builder, const CompactionRequest& request) {
       return node_body(protocol::Body::ReplicaCompaction,
                        protocol::CreateReplicaCompaction(builder, request.topic, request.partition,
@@ -179,7 +152,7 @@ constexpr CallType<CompactionRequest, TopicCompactionState> kCompactionCall{
     read_compaction};
 
 constexpr CallType<bool, NodeErasureState> kErasureCall{
-    survey_rules(protocol::Body::ErasureReply, kSupportsErasure, kErasureCallMs),
+    survey_rules(protocol::Body::ErasureReply, kErasureCallMs),
     [](CoreLoop& here, const bool& start, Done<NodeErasureState> done) {
       done(erasure_here(here.node(), start));
     },
@@ -189,7 +162,7 @@ constexpr CallType<bool, NodeErasureState> kErasureCall{
     read_erasure};
 
 constexpr CallType<Nothing, AppliedDeletions> kDeletionsCall{
-    survey_rules(protocol::Body::ReplicaStartsReply, kSupportsErasure, kErasureCallMs),
+    survey_rules(protocol::Body::ReplicaStartsReply, kErasureCallMs),
     [](CoreLoop& here, const Nothing&, Done<AppliedDeletions> done) {
       collect_applied_deletions(here, std::move(done));
     },
@@ -206,8 +179,7 @@ void ask_cluster_status(CoreLoop& here, NodeId controller, NodeLinks::Done done)
 }
 
 Problems read_status_problems(const protocol::ClusterStatusReply& reply) {
-  if (reply.problems() != nullptr) return read_problems(reply.problems());
-  return reply.nodes() != nullptr ? read_released_notes(reply) : Problems{};
+  return read_problems(reply.problems());
 }
 
 ClusterCondition read_cluster_condition(const NodeFrame& response) {
@@ -236,12 +208,9 @@ constexpr CallType<NodeId, SafeToStop> kSafeToStopCall{
           .safe = in.safe(), .why = flatbuffers::GetString(in.why()), .permanent = in.permanent()};
     }};
 
-// This sends the client's frame, because shared calls need a level that the cluster may not have.
+// This forwards the client's frame.
 constexpr CallType<Nothing, void> kUpgradeFinishCall{
-    {.response = protocol::Body::Done,
-     .timeout_ms = kForwardedCallMs,
-     .abilities = kFinishesUpgrades,
-     .names_node = false},
+    {.response = protocol::Body::Done, .timeout_ms = kForwardedCallMs, .names_node = false},
     finish_upgrade_here,
     [](flatbuffers::FlatBufferBuilder& builder, const Nothing&) {
       return node_body(protocol::Body::UpgradeFinish, protocol::CreateUpgradeFinish(builder));

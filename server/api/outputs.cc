@@ -81,8 +81,6 @@ void admit_verified_outputs(CoreLoop& here, std::uint64_t session_id, std::span<
 }  // namespace
 
 void admit_outputs(Session& session, std::span<Output> outputs, StatusDone done) {
-  ANDYX_TRY_DONE(done, require_feature_level(session.image(), FeatureLevel::kSecondFailure,
-                                             "an acknowledgement with outputs"));
   ANDYX_TRY_DONE(done, verify_outputs(outputs));
   admit_verified_outputs(session.loop(), session.id(), outputs, std::move(done));
 }

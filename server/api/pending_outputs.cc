@@ -50,10 +50,7 @@ void find_pending_outputs(CoreLoop& here, const PendingOutputsQuery& query,
 
 Status check_examined_partitions(const Image& image, TopicId id, std::size_t examined) {
   const auto topic = image.find_topic(id);
-  if (image.feature_level < FeatureLevel::kVisibleProblems || !topic ||
-      examined >= topic->partitions().size())
-    return {};
-  if (image.feature_level >= FeatureLevel::kVersion070 && !has_had_outputs(*topic)) return {};
+  if (!topic || examined >= topic->partitions().size() || !has_had_outputs(*topic)) return {};
   for (const SubscriptionRecord& subscription : topic->subscriptions) {
     if (is_kafka_group(subscription.name) || is_share_group(subscription.name)) continue;
     return fail(
@@ -107,8 +104,7 @@ void poll_pending_outputs(CoreLoop& here, TopicId topic, std::uint64_t until_ms,
 }  // namespace
 
 constexpr CallType<PendingOutputsQuery, PendingOutputsFound> kPendingOutputsCall =
-    shared_call<CallId::kPendingOutputs>(
-        {.level = FeatureLevel::kVisibleProblems, .skips_offline = true}, find_pending_outputs);
+    shared_call<CallId::kPendingOutputs>({.skips_offline = true}, find_pending_outputs);
 
 void await_written_outputs(CoreLoop& here, TopicId topic, StatusDone done) {
   poll_pending_outputs(here, topic, here.net_loop().now_ms() + kAwaitOutputsMs,

@@ -12,7 +12,6 @@
 #include "server/broker/session/session.h"
 #include "server/core/cluster/cluster_problems.h"
 #include "server/core/cluster/problem_kinds.h"
-#include "server/core/cluster/released_notes.h"
 #include "server/core/cluster/visible_topics.h"
 #include "server/core/metadata/problem_mutes.h"
 
@@ -65,7 +64,9 @@ ProblemReport visible_report(Session& session, const std::string& topic, Problem
 Status check_mute(const MuteRequest& request) {
   const ProblemKind& kind =
       problem_kind(std::string_view(request.problem).substr(0, request.problem.find(':')));
-  if (kind.code.empty() || request.problem.size() > kMaxProblemIdBytes)
+  // A stored mute can be removed even if this version does not know its code.
+  const bool unmutes = !request.accepts_loss && request.duration_ms == 0;
+  if ((kind.code.empty() && !unmutes) || request.problem.size() > kMaxProblemIdBytes)
     return fail(ErrorCode::kBadArgument, "this is neither the code nor the id of a problem",
                 "Run andyx-cli problems, which prints the ids.");
   if (request.duration_ms > kMaxMuteMs)
@@ -99,15 +100,6 @@ std::uint64_t fingerprint_for_mute(const Problem& one, const MuteRequest& reques
   return request.accepts_loss && one.code == problems::kRetentionLoss.code
              ? static_cast<std::uint64_t>(net::wall_time_us())
              : one.fingerprint();
-}
-
-// Returns the note that had the id `wanted` before 0.7.0, or otherwise `all`.
-Problems candidates_for_mute(const Problems& all, std::string_view wanted) {
-  for (const Problem& one : all) {
-    if (auto note = former_note(one, all); note && one.topic.empty() && note->id() == wanted)
-      return {std::move(*note)};
-  }
-  return all;
 }
 
 void propose_mutes(CoreLoop& here, std::vector<ProblemMute> mutes, StatusDone done) {
@@ -204,22 +196,21 @@ void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, 
     const Status room = check_room_for_mute(here.image(), tenant, request.problem);
     ANDYX_TRY_DONE(done, room);
   }
-  survey_problems(
-      here, {},
-      [&here, until_us, tenant, wanted = std::move(request),
-       respond = std::move(done)](const ProblemReport& report) mutable {
-        std::vector<ProblemMute> mutes;
-        for (const Problem& one : candidates_for_mute(report.problems, wanted.problem)) {
-          if (!tenant.empty() && one.tenant != tenant) continue;
-          if (one.code == wanted.problem || one.id() == wanted.problem)
-            mutes.push_back({one.id(), until_us, one.is_error,
-                             wanted.accepts_loss
-                                 ? one.accepted_messages()
-                                 : find_mute(here.image(), one.id()).accepted_messages,
-                             one.topic_id, fingerprint_for_mute(one, wanted)});
-        }
-        propose_mutes(here, std::move(mutes), std::move(respond));
-      });
+  survey_problems(here, {},
+                  [&here, until_us, tenant, wanted = std::move(request),
+                   respond = std::move(done)](const ProblemReport& report) mutable {
+                    std::vector<ProblemMute> mutes;
+                    for (const Problem& one : report.problems) {
+                      if (!tenant.empty() && one.tenant != tenant) continue;
+                      if (one.code == wanted.problem || one.id() == wanted.problem)
+                        mutes.push_back({one.id(), until_us, one.is_error,
+                                         wanted.accepts_loss
+                                             ? one.accepted_messages()
+                                             : find_mute(here.image(), one.id()).accepted_messages,
+                                         one.topic_id, fingerprint_for_mute(one, wanted)});
+                    }
+                    propose_mutes(here, std::move(mutes), std::move(respond));
+                  });
 }
 
 }  // namespace andyx::server

@@ -48,7 +48,6 @@ void read(Admitted<Action::kRead> admitted, const ReadRequest& request, Done<Bat
                          ? 0
                          : here.net_loop().now_ms() + std::min(request.max_wait_ms, kMaxReadWaitMs),
       .epoch = request.epoch,
-      .consecutive = request.consecutive,
       .browsing = request.browsing};
   with_partition(here, admitted.resource().topic, request.partition,
                  [wanted, done = std::move(done)](Result<Partition*> found) mutable {
@@ -69,12 +68,9 @@ void read(Admitted<Action::kRead> admitted, const ReadRequest& request, Done<Bat
 
 void read_key(Admitted<Action::kKeyRead> admitted, std::uint32_t partition, KeyReadRequest request,
               Done<KeyMessages> done) {
-  Status valid =
-      require_feature_level(admitted.image(), FeatureLevel::kSecondFailure, "a key lookup");
-  if (valid && request.key.empty())
-    valid =
-        fail(ErrorCode::kBadArgument, "the key is empty", "Specify a key of at least one byte.");
-  if (!valid) return done(std::unexpected(valid.error()));
+  if (request.key.empty())
+    return done(
+        fail(ErrorCode::kBadArgument, "the key is empty", "Specify a key of at least one byte."));
   if (request.wait_ms != 0) guard_waiting_read<KeyMessages>(admitted, done);
   with_partition(
       admitted.loop(), admitted.resource().topic, partition,

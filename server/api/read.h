@@ -25,7 +25,7 @@ struct FoundOffset {
 };
 
 // As the value of the position `latest`, this requests the partition's committed offset, even if
-// the offsets before it have no messages. It requires feature level 3.
+// the offsets before it have no messages.
 inline constexpr std::int64_t kIncludeHiddenOffsets = INT64_MIN;
 
 // The offset that a position means now. Asks the partition's main where that is another node.

@@ -105,9 +105,8 @@ class RegistryWork : public std::enable_shared_from_this<RegistryWork> {
           // The client of an old request has given up, and skipping it keeps the queue short.
           const bool is_old = net::boottime_ms() > queued_ms + kRegistryPatienceMs;
           if (!is_old)
-            self->result_ =
-                self->request_.handler({self->request_, schemas_of(*image),
-                                        self->loop_.node().schemas->cache(), image->feature_level});
+            self->result_ = self->request_.handler(
+                {self->request_, schemas_of(*image), self->loop_.node().schemas->cache()});
           return [self = std::move(self), is_old] {
             is_old ? self->done_(registry_is_busy()) : self->evaluated();
           };
@@ -136,7 +135,6 @@ class RegistryWork : public std::enable_shared_from_this<RegistryWork> {
       case ErrorCode::kBadArgument:
       case ErrorCode::kLimitReached:
       case ErrorCode::kTenantInactive:
-      case ErrorCode::kUnsupportedVersion:
         return done_(registry_error(
             registry::reject(registry::Code::kNotPermitted, status.error()).error()));
       default:

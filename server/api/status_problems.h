@@ -6,7 +6,7 @@
 
 namespace andyx::server {
 
-// Returns ClusterSummary::problems, or derives them from the notes of a controller before 0.7.0.
+// Returns ClusterSummary::problems.
 Problems read_status_problems(const protocol::ClusterStatusReply& reply);
 
 }  // namespace andyx::server

@@ -279,8 +279,7 @@ void describe_when_all_know(CoreLoop& here, std::string topic, std::string name,
 // topic from deleting messages. A temporary subscription makes no such promise.
 Status check_may_release_backlog(const Image& image, const Topic& topic,
                                  const SubscriptionRecord& record) {
-  if (image.feature_level < FeatureLevel::kVisibleProblems || !topic.effective.is_protected ||
-      record.delivery.delete_after_idle_ms != 0 ||
+  if (!topic.effective.is_protected || record.delivery.delete_after_idle_ms != 0 ||
       topic.effective.compaction.policy == CleanupPolicy::kCompact)
     return {};
   // The effective policy is empty while the topic is read-only.
@@ -450,7 +449,7 @@ void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, Subscri
                          bool queue, const DeliveryChange& delivery, SubscriptionDescribed done) {
   auto topic = TopicName::parse(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
-  const auto policy = requested_policy(admitted.image(), queue, delivery);
+  const auto policy = requested_policy(queue, delivery);
   if (!policy) return done(std::unexpected(policy.error()));
   spec.name = admitted.resource().name;
   CoreLoop& here = admitted.loop();
@@ -488,7 +487,7 @@ void alter_subscription(Admitted<Action::kSubscriptionAlter> admitted,
   }
   auto topic = TopicName::parse(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
-  if (const auto valid = requested_policy(admitted.image(), false, alteration.delivery); !valid)
+  if (const auto valid = requested_policy(false, alteration.delivery); !valid)
     return done(std::unexpected(valid.error()));
   alteration.topic = *topic;
   alteration.name = admitted.resource().name;

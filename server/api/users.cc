@@ -131,9 +131,7 @@ void keep_ownership(Session& session, const IdentitySpec& before, AlterIdentityC
     parent.resize(parent.rfind('/'));
     if (may_manage_users(session, {{parent, 0}})) resource = parent;
   }
-  const bool has_placeholders = session.image().feature_level >= FeatureLevel::kLongRunning;
-  change.grants.push_back(
-      {std::move(resource), has_placeholders ? role::kPlaceholder : std::uint8_t{0}});
+  change.grants.push_back({std::move(resource), role::kPlaceholder});
 }
 
 // "admin:shop produce+consume:lab", and what else is another.
@@ -178,7 +176,7 @@ void change_users(CoreLoop& here, std::string name, Wish wish, Done<UserChange> 
           done(std::move(change));
         });
   };
-  propose_to_current(here, std::move(wish), std::move(confirm));
+  here.node().controller->propose(std::move(wish), when_known(here, std::move(confirm)));
 }
 
 }  // namespace

@@ -161,9 +161,7 @@ void BackupController::run() {
   constexpr std::chrono::seconds kPauseBeforeRepair{1};  // each backup delays commits
   net::Instant due, last_ended;
   for (std::unique_lock lock(mutex_); !is_stopping_;) {
-    const bool is_possible =
-        !node_.stopping && node_.controller->image()->feature_level >= FeatureLevel::kLongRunning;
-    if (const ControllerEpoch epoch = is_possible ? node_.controller->epoch() : 0;
+    if (const ControllerEpoch epoch = node_.stopping ? 0 : node_.controller->epoch();
         epoch_.exchange(epoch) != epoch) {
       end_term();
       sweeper_.set_backups({});

@@ -141,7 +141,7 @@ std::vector<std::string> BackupHealth::notes() const {
   std::vector<std::string> texts;
   texts.reserve(problems.size());
   for (const BackupProblem& problem : problems)
-    texts.push_back(fmt::format("{}{}", problem.kind.note, kBackupNoteEnd));
+    texts.push_back(fmt::format("{} (see andyx-cli backup status)", problem.kind.note));
   return texts;
 }
 
@@ -201,8 +201,7 @@ void BackupMonitor::attempt_ended(TimeUs began_us, const Result<BackupId>& outco
 // ---- Problems ----
 
 bool BackupMonitor::is_controller() const {
-  return !node_.stopping && node_.controller->epoch() != 0 &&
-         node_.controller->image()->feature_level >= FeatureLevel::kLongRunning;
+  return !node_.stopping && node_.controller->epoch() != 0;
 }
 
 std::optional<BackupHealth> BackupMonitor::health() const {
@@ -256,7 +255,6 @@ void BackupMonitor::tick() {
   poll_brokers();
 }
 
-// Version 0.4.0 knows this step too, and reports no failures.
 void BackupMonitor::poll_brokers() {
   if (!is_controller()) return;
   CoreLoop& loop = *node_.loops.front();

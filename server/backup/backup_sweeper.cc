@@ -106,8 +106,6 @@ void BackupSweeper::unpin(BackupId backup) {
 
 void BackupSweeper::keep(const KeptBackup& backup) {
   constexpr std::size_t kMaxKept = 1'000;
-  // The controller of an earlier version would forget the entry.
-  if (node_.controller->image()->feature_level < FeatureLevel::kVersion070) return;
   const std::scoped_lock lock(mutex_);
   const auto covers = [&](const KeptBackup& other) {
     return other.backup == backup.backup &&

@@ -104,11 +104,6 @@ Result<ChunkRebuild> ObjectRepair::ask_for_rebuild(PartitionId partition,
   for (const Topic& topic : image->topics_by_id) {
     for (const PartitionRecord& record : topic.partitions()) {
       if (record.partition_id != partition) continue;
-      if (image->feature_level < FeatureLevel::kSecondFailure) {
-        if (!may_have_remote_messages(topic)) return ChunkRebuild::kDifferent;
-        return fail(ErrorCode::kUnsupportedVersion, "nodes of version 0.4.0 cannot rebuild chunks",
-                    "Finish the upgrade of all nodes.");
-      }
       const BackupRequest request{.step = BackupStep::kRebuildChunk,
                                   .logs = {{.partition = partition, .chunks = chunk}}};
       // A main that has been replaced may never respond.

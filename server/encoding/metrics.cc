@@ -368,7 +368,7 @@ void write_kafka(MetricText& text, const NodeMeasures& measures) {
   text.add(measures.missing_group_coordinators);
   text.family("andyx_kafka_ignored_delays", kCounter,
               "Number of Kafka records received whose header andyx-deliver-at was ignored, because "
-              "it is not a number, the feature level is below 4, or a mirrored topic cannot have "
+              "it is not a number, or a mirrored topic cannot have "
               "that delay.");
   text.add(static_cast<double>(sum.ignored_delays));
   text.family("andyx_kafka_requests", kCounter,
@@ -457,25 +457,18 @@ void write_limits(MetricText& text, const Session& session) {
 void write_problems(MetricText& text, Session& session) {
   const Node& node = session.loop().node();
   node.problems->metrics_were_read();
-  std::map<std::pair<std::string, bool>, double> counts, former_counts;
+  std::map<std::pair<std::string, bool>, double> counts;
   for (const ProblemKind* kind : problems::kAll)
     counts[{std::string(kind->code), kind->is_error}] = 0;
   for (const Problem& one : own_problems(node)) {
     if (one.muted_until_us != 0 || !shows_problem(session, one)) continue;
     ++counts[{one.code, one.is_error}];
-    if (const std::string_view former = problem_kind(one.code).former_code; !former.empty())
-      ++former_counts[{std::string(former), one.is_error}];
   }
   text.family(
       "andyx_problems", kGauge,
-      "Number of this node's problems that are neither muted nor accepted. The controller also counts those of the cluster. Series with alias=\"true\" count some of them again under their code from before 0.7.0.");
+      "Number of this node's problems that are neither muted nor accepted. The controller also counts those of the cluster.");
   for (const auto& [key, count] : counts)
     text.add(count, {{"code", key.first}, {"severity", key.second ? "error" : "warning"}});
-  // Alert rules for earlier versions can select these codes.
-  for (const auto& [key, count] : former_counts)
-    text.add(
-        count,
-        {{"code", key.first}, {"severity", key.second ? "error" : "warning"}, {"alias", "true"}});
 }
 
 struct Shown {

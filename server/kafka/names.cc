@@ -62,7 +62,6 @@ std::shared_ptr<const Topic> find_topic(const Image& image, const TopicUuid& id)
 
 bool is_offsets_topic(const Image& image, std::string_view name_space, std::string_view kafka_name,
                       const TopicUuid& id) {
-  if (image.feature_level < FeatureLevel::kLongRunning) return false;
   if (kafka_name.empty())
     return image.group_topic_id != 0 && id == topic_uuid(image, image.group_topic_id);
   return kafka_name == kOffsetsTopicName && !find_topic(image, name_space, kafka_name);

@@ -175,8 +175,6 @@ Checked<Evaluation> reserve_id(const Context& context) {
   const auto id = parse_number<std::int32_t>((*content)["id"].dump());
   if (!id || *id < 1)
     return reject(Code::kInvalidSchema, "The member id must be a positive 32-bit number.");
-  if (context.feature_level < FeatureLevel::kSecondFailure)
-    return reject(Code::kNotPermitted, "Upgrade all nodes to version 0.5.0 to reserve ids.");
   SchemaRecord record{context.request.name_space, static_cast<SchemaId>(*id)};
   if (const SchemaRecord* known = context.registry.find_schema(record.name_space, record.id))
     return show(Json{{"id", *id}, {"reserved", known->is_retired()}});
@@ -214,10 +212,6 @@ Checked<Evaluation> register_schema(const Context& context) {
         Code::kNotPermitted,
         fmt::format("To choose the id or the version, set the mode of subject '{}' to IMPORT.",
                     request.subject));
-  if (schema->parsed->needs_repairs() && context.feature_level < FeatureLevel::kSecondFailure)
-    return reject(
-        Code::kInvalidSchema,
-        "Invalid schema: protoc rejects it, and so do nodes older than version 0.5.0. Correct its imports, options and names, or upgrade all nodes.");
   const auto reasons = incompatibilities(context, *schema, versions_to_compare(context));
   ANDYX_TRY(reasons);
   if (!reasons->empty())

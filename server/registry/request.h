@@ -88,7 +88,6 @@ struct Context {
   const Request& request;
   const SchemaRegistry& registry;
   SchemaCache& cache;
-  FeatureLevel feature_level{};
 };
 
 // Returns whether the first name of an HTTP path belongs to this API.

@@ -144,9 +144,7 @@ Problem discard_problem(std::uint64_t messages) {
 }
 
 bool is_problem_of_node(const Problem& one) {
-  return one.topic.empty() && !one.nodes.empty() &&
-         (one.code == problems::kNodeNote.code ||
-          problem_kind(one.code).former_code == problems::kNodeNote.code);
+  return one.topic.empty() && !one.nodes.empty() && problem_kind(one.code).describes_node;
 }
 
 void hide_node_details(Problems& all) {

@@ -9,9 +9,6 @@
 
 namespace andyx::server {
 
-// Each note about backups ends with this.
-inline constexpr std::string_view kBackupNoteEnd = " (see andyx-cli backup status)";
-
 // The part of the status that a controller of any version sends.
 struct ClusterCondition {
   struct Member {

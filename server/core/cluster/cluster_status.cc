@@ -130,7 +130,7 @@ std::vector<NodeId> unreported_nodes(const Image& image, const ClusterFacts& fac
 }
 
 bool is_upgrade_held(const Image& image, const ClusterFacts& facts) {
-  return can_be_held(image.feature_level) &&
+  return image.feature_level >= kOldestServedLevel &&
          std::ranges::any_of(facts.reports, [&](const auto& each) {
            return each.second.holds_upgrade && each.second.feature_level > image.feature_level;
          });
@@ -233,12 +233,6 @@ void note_partitions(const PartitionCounts& counts, Problems& all) {
     behind.effects = {
         as_sentence(nodes_text(behind.nodes, "has", "have") + " replicas that are not in sync")};
   }
-}
-
-// Since 0.7.0, a node raises the losses of retention itself, for each topic.
-bool is_raised_by_its_node(const Problem& one, const ClusterFacts& facts) {
-  return one.code == problems::kRetentionLoss.code &&
-         facts.reports.at(one.nodes.front()).feature_level >= FeatureLevel::kVersion070;
 }
 
 std::string_view cluster_word(const Image& image, const PartitionCounts& counts,
@@ -364,7 +358,8 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
   for (const Problem& one : all) summary.notes.push_back(one.summary);
   summary.notes.insert(summary.notes.end(), facts.backup_notes.begin(), facts.backup_notes.end());
   summary.note = joined(summary.notes, "; ");
-  std::erase_if(all, [&](const Problem& one) { return is_raised_by_its_node(one, facts); });
+  // A node raises the losses of retention itself, for each topic.
+  std::erase_if(all, [](const Problem& one) { return one.code == problems::kRetentionLoss.code; });
   summary.healthy = summary.status == "online" && unreported.empty() && observed.empty() &&
                     !stopping && summary.zone_violations == 0 && !summary.voters_violate_zones;
   return summary;

@@ -174,9 +174,7 @@ class Converger {
     const PartitionRecord& p = *partition_;
     // If the replication factor has risen, the source is needed too. Removing it may even be
     // impossible, because min-in-sync has risen with the factor.
-    if (count_copies() <= topic_->wanted_replicas(p) &&
-        image_.feature_level >= FeatureLevel::kSafeDefaults)
-      return change({.moving_from = p.moving_from});
+    if (count_copies() <= topic_->wanted_replicas(p)) return change({.moving_from = p.moving_from});
     const NodeId target = p.replicas.back();
     if (!holds(p.in_sync, target))
       return is_given_up(target) ? remove_if_enough(target) : std::nullopt;

@@ -8,7 +8,7 @@
 namespace andyx::server {
 
 struct FailureTimeout {
-  // This is also the minimum, because nodes before version 0.4.0 assume sessions of this length.
+  // This is also the minimum.
   static constexpr std::uint32_t kDefaultMs = 1'500;
   static constexpr std::uint32_t kMaxMs = 30'000;
 

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "protocol/base/count_text.h"
-#include "protocol/base/drain_note.h"
 #include "server/core/cluster/problem_kinds.h"
 #include "server/core/metadata/unready_indexes.h"
 
@@ -59,8 +58,7 @@ void note_drain(const Image& image, NodeId node, Problems& all) {
   if (image.loads.of(node).copies == 0) {
     all.push_back(node_problem(problems::kNodeDrained, node, "is drained and can be removed"));
   } else if (const std::string why = why_not_emptied(image, node); !why.empty()) {
-    all.push_back(
-        node_problem(problems::kDrainBlocked, node, std::string(kDrainBlockedNote) + why));
+    all.push_back(node_problem(problems::kDrainBlocked, node, "is draining, and " + why));
   }
 }
 

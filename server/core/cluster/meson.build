@@ -12,7 +12,6 @@ cluster_core_sources = files(
   'cluster_problems.cc',
   'mirror_watch.cc',
   'problem.cc',
-  'released_notes.cc',
   'departures.cc',
   'formation.cc',
   'introduction.cc',

@@ -1,7 +1,6 @@
 #include "server/core/cluster/problem.h"
 
 #include <fmt/format.h>
-#include <xxhash.h>
 
 #include <algorithm>
 #include <cctype>
@@ -10,7 +9,6 @@
 #include <utility>
 
 #include "server/core/cluster/problem_kinds.h"
-#include "server/core/cluster/released_notes.h"
 #include "server/core/metadata/problem_mutes.h"
 
 namespace andyx::server {
@@ -88,13 +86,7 @@ std::string Problem::id() const {
   return text;
 }
 
-std::uint64_t Problem::fingerprint() const {
-  if (has_exact_loss(*this)) return messages;
-  if (code != problems::kNodeNote.code) return 0;
-  std::string words = summary;
-  std::erase_if(words, [](char c) { return c >= '0' && c <= '9'; });
-  return XXH3_64bits(words.data(), words.size());
-}
+std::uint64_t Problem::fingerprint() const { return has_exact_loss(*this) ? messages : 0; }
 
 Problem node_problem(const ProblemKind& kind, NodeId node, std::string_view note,
                      std::string_view detail) {
@@ -150,13 +142,7 @@ void merge_problems(Problems& all) {
 }
 
 void apply_mutes(Problems& all, const Image& image, TimeUs now_us) {
-  for (Problem& one : all) {
-    one.muted_until_us = end_of_mutes(one, image, now_us);
-    for (const auto& note : {former_note(one), former_note(one, all)}) {
-      if (note)
-        one.muted_until_us = std::max(one.muted_until_us, end_of_mutes(*note, image, now_us));
-    }
-  }
+  for (Problem& one : all) one.muted_until_us = end_of_mutes(one, image, now_us);
   std::erase_if(all, [&image](const Problem& one) {
     const std::uint64_t accepted = find_mute(image, one.id()).accepted_messages;
     return has_exact_loss(one) && accepted == one.accepted_messages();

@@ -27,7 +27,10 @@ struct ProblemKind {
   bool is_loss = false;   // It remains until an operator accepts it.
   bool is_logged = true;  // False if it is routine, or if the node logs its cause in another way.
   WorkLimits limits{};    // only for stalled work
-  std::string_view former_code{};  // of earlier versions, whose mutes still apply
+  // It describes the state of one node, whose details only operators may see.
+  bool describes_node = false;
+  bool concerns_only_operators =
+      false;  // It changes nothing for clients, so tenants do not see it.
 };
 // Returns a default for a code of a later version.
 const ProblemKind& problem_kind(std::string_view code);

@@ -79,31 +79,18 @@ inline constexpr ProblemKind kUnderReplicated{
         "Partitions have too few in-sync replicas, and no other listed problem explains it. It is an error if they have fewer than min-in-sync.",
     .remedy = "Replicas catch up automatically while their nodes are online.",
     .origin = ProblemOrigin::kCluster};
-inline constexpr ProblemKind kNodeNote{
-    .code = "node_note",
-    .meaning =
-        "A node or a controller before 0.7.0 reports a note about a node, for example about a full or failed disk. It is an error if the node cannot lead partitions. A mute of this code also covers the codes that have replaced it.",
-    .remedy = "Follow the advice in the summary. The log of the node has more details.",
-    .origin = ProblemOrigin::kCluster,
-    .is_logged = false};
-inline constexpr ProblemKind kClusterNote{
-    .code = "cluster_note",
-    .meaning =
-        "A controller before 0.7.0 reports another note, for example about voters, zones or an unfinished upgrade. A mute of this code also covers the codes that have replaced it.",
-    .remedy = "Run andyx-cli cluster status, which shows the role, zone and version of each node.",
-    .origin = ProblemOrigin::kCluster};
 
-// Completes a kind that was reported as node_note before 0.7.0. The node logs the cause.
+// Completes a kind that the controller derives from the state of a node. The node logs the cause.
 constexpr ProblemKind of_node(ProblemKind kind) {
   kind.origin = ProblemOrigin::kCluster;
   kind.is_logged = false;
-  kind.former_code = kNodeNote.code;
+  kind.describes_node = true;
   return kind;
 }
-// Completes a kind that was reported as cluster_note before 0.7.0.
+// Completes a kind about the voters, the zones or an upgrade.
 constexpr ProblemKind of_cluster(ProblemKind kind) {
   kind.origin = ProblemOrigin::kCluster;
-  kind.former_code = kClusterNote.code;
+  kind.concerns_only_operators = true;
   return kind;
 }
 
@@ -259,15 +246,17 @@ inline constexpr ProblemKind kUpgradeIncomplete = of_cluster(
      .meaning =
          "The feature level does not rise, because nodes run an older version or are offline.",
      .remedy = "Start every node with the new version, or remove it."});
-inline constexpr ProblemKind kKafkaAddressShared =
-    of_cluster({.code = "kafka_address_shared",
-                .meaning = "Several nodes advertise the same address for a Kafka listener.",
-                .remedy = "Give each node its own address in --kafka-advertise."});
-inline constexpr ProblemKind kKafkaListenerMissing = of_cluster(
-    {.code = "kafka_listener_missing",
-     .meaning =
-         "Some nodes lack a Kafka listener that others have, so its clients cannot reach all partitions.",
-     .remedy = "Add the listener to --kafka-listen on those nodes."});
+inline constexpr ProblemKind kKafkaAddressShared{
+    .code = "kafka_address_shared",
+    .meaning = "Several nodes advertise the same address for a Kafka listener.",
+    .remedy = "Give each node its own address in --kafka-advertise.",
+    .origin = ProblemOrigin::kCluster};
+inline constexpr ProblemKind kKafkaListenerMissing{
+    .code = "kafka_listener_missing",
+    .meaning =
+        "Some nodes lack a Kafka listener that others have, so its clients cannot reach all partitions.",
+    .remedy = "Add the listener to --kafka-listen on those nodes.",
+    .origin = ProblemOrigin::kCluster};
 inline constexpr ProblemKind kReplicaZonesUneven = of_cluster(
     {.code = "replica_zones_uneven",
      .meaning = "The replicas of partitions are not spread evenly over the zones.",
@@ -286,7 +275,7 @@ inline constexpr ProblemKind kRetentionLoss{
         "Let the consumers catch up, or extend the retention. andyx-cli subscription describe shows the affected subscriptions, and topic describe shows deleted dead letters. Then run andyx-cli problems accept with the id of this problem.",
     .is_loss = true,
     .is_logged = false,
-    .former_code = kNodeNote.code};
+    .describes_node = true};
 inline constexpr ProblemKind kLowDisk{
     .code = "low_disk",
     .meaning =
@@ -356,8 +345,7 @@ inline constexpr ProblemKind kOpenTransaction{
     .origin = ProblemOrigin::kSurvey};
 inline constexpr ProblemKind kMessagesLost{
     .code = "messages_lost",
-    .meaning =
-        "Messages of a partition were corrupt or missing on every replica. It is a warning below feature level 4, where it cannot be accepted.",
+    .meaning = "Messages of a partition were corrupt or missing on every replica.",
     .remedy =
         "Check the disks. andyx-cli topic describe lists the offsets, and a backup may still have the messages. When you have dealt with the loss, run andyx-cli problems accept with the id of this problem.",
     .is_error = true,
@@ -573,14 +561,12 @@ inline constexpr ProblemKind kClusterSecretMismatch{
     .code = "cluster_secret_mismatch",
     .meaning =
         "Nodes have had different cluster secrets for a quarter of cluster-secret-grace-ms. It is an error if they share no secret, because they cannot connect to each other.",
-    .remedy =
-        "Put the same secret in cluster-secret-file on every node. Versions before 0.7.0 read it only at startup."};
+    .remedy = "Put the same secret in cluster-secret-file on every node."};
 inline constexpr ProblemKind kClusterSecretKept{
     .code = "cluster_secret_kept",
     .meaning =
         "A node has accepted a previous cluster secret for longer than cluster-secret-grace-ms, so the rotation is not finished.",
-    .remedy =
-        "When every node has the new secret, delete or empty previous-cluster-secret-file. Restart any node that runs a version before 0.7.0 with the new secret."};
+    .remedy = "When every node has the new secret, delete or empty previous-cluster-secret-file."};
 inline constexpr ProblemKind kJoinMissing{
     .code = "join_missing",
     .meaning =
@@ -594,7 +580,7 @@ inline constexpr ProblemKind kKafkaPortTaken{
 inline constexpr ProblemKind kMirrorGap{
     .code = "mirror_gap",
     .meaning =
-        "A copy from Kafka lacks records, which the source deleted before they were copied, or which were skipped or purged. It is a warning below feature level 4, where it cannot be accepted.",
+        "A copy from Kafka lacks records, which the source deleted before they were copied, or which were skipped or purged.",
     .remedy =
         "Check which consumers need those records. When you have dealt with the loss, run andyx-cli problems accept with the id of this problem.",
     .is_error = true,
@@ -658,8 +644,6 @@ inline constexpr std::array kAll{&kNoController,
                                  &kCertificateExpiring,
                                  &kPartitionsUnavailable,
                                  &kUnderReplicated,
-                                 &kNodeNote,
-                                 &kClusterNote,
                                  &kNodeNotReady,
                                  &kNodeStopping,
                                  &kNodeDemoted,

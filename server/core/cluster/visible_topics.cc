@@ -25,14 +25,6 @@ void name_affected_topic(std::vector<std::string>& sentences, const Topic& topic
                                   count_text(partitions, "partition"), state));
 }
 
-// Voters, zones and upgrades change nothing for clients, unlike the Kafka listeners.
-bool concerns_only_operators(const Problem& one) {
-  return one.code == problems::kClusterNote.code ||
-         (problem_kind(one.code).former_code == problems::kClusterNote.code &&
-          one.code != problems::kKafkaAddressShared.code &&
-          one.code != problems::kKafkaListenerMissing.code);
-}
-
 }  // namespace
 
 VisibleTopics::VisibleTopics(const Image& image, const TopicConditions& affected,
@@ -60,12 +52,10 @@ void VisibleTopics::name_unavailable_topics(Problems& all) const {
   // If a topic is wanted, the nodes have left out the problems of all others.
   const bool is_known =
       !wanted_.empty() || all_.without_main > 0 || std::ranges::count_if(all, is_unavailable) > 1;
-  const bool is_relevant =
-      selected_.without_main > 0 || internal_.without_main > 0 ||
-      image_.feature_level < FeatureLevel::kVersion070 ||
-      std::ranges::any_of(
-          all,
-          [&](const Problem& one) { return is_unavailable(one) && one.tenant == kOperatorsOnly; });
+  const bool is_relevant = selected_.without_main > 0 || internal_.without_main > 0 ||
+                           std::ranges::any_of(all, [&](const Problem& one) {
+                             return is_unavailable(one) && one.tenant == kOperatorsOnly;
+                           });
   if (is_known && !is_relevant)
     all.erase(total);
   else
@@ -99,7 +89,7 @@ bool VisibleTopics::have_replica_on(NodeId node) {
 bool VisibleTopics::are_affected_by(const Problem& one) {
   if (!one.topic.empty() || !one.tenant.empty() || one.code == problems::kNoController.code)
     return true;
-  if (concerns_only_operators(one)) return false;
+  if (problem_kind(one.code).concerns_only_operators) return false;
   if (one.code == problems::kMessagesDiscarded.code) return selected_.discarded > 0;
   // The internal topic has replicas on most nodes, so it counts only if it rejects writes.
   const bool lack_replicas =

@@ -21,7 +21,7 @@ class VisibleTopics {
 
   // Adds the topics without a main to the cluster's total, or removes the total if there are none.
   // It remains for an internal topic, on which all others depend. The partitions on offline disks
-  // have their own problems, except on nodes before 0.7.0.
+  // have their own problems.
   void name_unavailable_topics(Problems& all) const;
   // Removes the problems of the cluster that do not affect these topics, and limits the others to
   // them. This is for tenants, whose check must not fail because of the topics of others.

@@ -169,7 +169,7 @@ Verdict Whereabouts::judge_one(const Sighting& sighting) const {
                                "data directory. ") +
                        kForkAdvice);
   }
-  if (sighting.old_version || !answer.card.admitted) return {};
+  if (!answer.card.admitted) return {};
   if (!answer.same_history || !same_history(answer.card)) {
     return refusal(Verdict::Kind::kReject,
                    other +
@@ -204,8 +204,7 @@ Verdict Whereabouts::judge_move(const std::vector<Sighting>& sightings) const {
       const auto same = [&](const Endpoint& other) {
         return other.node == endpoint.node && other.incarnation == endpoint.incarnation;
       };
-      return listed.old_version || same(listed.answer->card.endpoint) ||
-             std::ranges::any_of(listed.answer->others, same);
+      return same(listed.answer->card.endpoint) || std::ranges::any_of(listed.answer->others, same);
     });
   };
   for (const Sighting& sighting : sightings) {
@@ -248,10 +247,8 @@ void Whereabouts::learn(const std::vector<Sighting>& sightings) {
   for (const Sighting& sighting : sightings) {
     if (!is_member(sighting)) continue;
     const ProbeAnswer& answer = *sighting.answer;
-    if (sighting.old_version) {  // such a cluster cannot move, so its recorded addresses are valid
-      moving_ = false;
-    } else if (answer.card.admitted && answer.card.group >= card_.group && answer.same_history &&
-               same_history(answer.card) && !takes_live_place(answer)) {
+    if (answer.card.admitted && answer.card.group >= card_.group && answer.same_history &&
+        same_history(answer.card) && !takes_live_place(answer)) {
       note(answer.card.endpoint);
       for (const Endpoint& other : answer.others) note(other);
     }

@@ -53,12 +53,6 @@ void take(const std::shared_ptr<Caller>& caller, const Request& request, Respond
         .credit_messages = kMostAhead,
         // The response to an acknowledgement promises that it is durable, so nothing is gained.
         .max_unconfirmed_acks = 0};
-    // Otherwise, the consumer adopts these, and so follows a change of the subscription.
-    if (caller->workers().node.controller->image()->feature_level < FeatureLevel::kSafeDefaults) {
-      options.type = known->type;
-      options.mode = known->mode;
-      options.key_ordered = known->key_ordered;
-    }
     taken->open(caller->client(), std::move(options));
   }
   taken->take(count, wait_ms, std::move(respond));

@@ -35,14 +35,6 @@ bool is_announced(const CoreLoop& loop) {
   return self && ((self->roles & kBrokerRole) == 0 || !self->kafka_listeners.empty());
 }
 
-Error not_announced(const Image& image) {
-  if (image.feature_level >= FeatureLevel::kSafeDefaults)
-    return {ErrorCode::kNoController, "this node's Kafka listeners are not in the metadata yet"};
-  return {.code = ErrorCode::kUnsupportedVersion,
-          .message = "Kafka clients are served only after all nodes run version 0.3.0 or later",
-          .specific_remedy = "Upgrade all nodes, and start or remove those that are offline."};
-}
-
 void await_announcement(const ExchangePtr& exchange, std::uint64_t until_ms,
                         std::move_only_function<void()> then) {
   CoreLoop& loop = exchange->loop();
@@ -51,7 +43,8 @@ void await_announcement(const ExchangePtr& exchange, std::uint64_t until_ms,
   loop.when_image(loop.image().position + 1, until_ms,
                   [exchange, until_ms, then = std::move(then)](bool changed) mutable {
                     if (changed) return await_announcement(exchange, until_ms, std::move(then));
-                    exchange->close(not_announced(exchange->loop().image()));
+                    exchange->close({ErrorCode::kNoController,
+                                     "this node's Kafka listeners are not in the metadata yet"});
                   });
 }
 

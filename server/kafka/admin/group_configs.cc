@@ -94,10 +94,6 @@ AdminResult<> alter_group_configs(Exchange& exchange, std::string_view group, Co
   }
   if (const Status valid = check_group_settings(after); !valid)
     return admin_error(wire::ErrorCode::kInvalidConfig, valid.error().message);
-  for (const auto& [name, value] : after) {
-    if (const Status known = check_group_config_level(admitted->image(), name); !known)
-      return admin_error(wire::ErrorCode::kInvalidConfig, error_message_of(known.error()));
-  }
 
   // Only the keys of the request are sent, so that concurrent changes of other keys survive.
   GroupValues changed;

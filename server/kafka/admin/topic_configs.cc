@@ -38,16 +38,13 @@ bool removes_setting(const ConfigKey& key, std::string_view value) {
   return key.setting != nullptr && key.setting->kafka.default_removes && value == key.default_value;
 }
 
-// Returns the feature level from which the key has its effect.
-FeatureLevel applied_from(const ConfigKey& key) {
-  if (key.setting != nullptr) return key.setting->needs;
-  return key.effect == ConfigEffect::kEnforced ? FeatureLevel::kLongRunning
-                                               : FeatureLevel::kInitial;
-}
-
 // Earlier versions stored these keys verbatim and ignored them. They can lose or reject data, so
 // such a value has no effect until it is changed.
-bool was_ignored(const ConfigKey& key) { return applied_from(key) > FeatureLevel::kSafeDefaults; }
+bool was_ignored(const ConfigKey& key) {
+  return key.effect == ConfigEffect::kEnforced || key.name == "unclean.leader.election.enable" ||
+         key.name == "remote.storage.enable" || key.name == "local.retention.ms" ||
+         key.name == "local.retention.bytes";
+}
 
 bool is_ignored(const OwnSettings& level, const ConfigKey& key) {
   return was_ignored(key) && level.values.contains(verbatim_setting(key)) &&
@@ -122,8 +119,7 @@ AdminResult<> check_supported(const ConfigContext& context, const ConfigKey& key
   const auto invalid = [&](const std::string& why) {
     return admin_error(wire::ErrorCode::kInvalidConfig, std::string(key.name) + why);
   };
-  if (value.size() + setting_of(key).size() >
-          max_kafka_config_bytes(setting_of(key), context.feature_level) ||
+  if (value.size() + setting_of(key).size() > max_kafka_config_bytes(setting_of(key)) ||
       (key.type == ConfigType::kDouble && value.size() > kMaxRatioBytes))
     return invalid(" has a value that is too long");
   if (is_setting(key, setting::kCleanupPolicy) && value.empty()) {
@@ -131,9 +127,8 @@ AdminResult<> check_supported(const ConfigContext& context, const ConfigKey& key
         " must list delete, compact or both. To keep every message, set cleanup.policy=delete and "
         "retention.ms=-1.");
   }
-  if (is_setting(key, setting::kTiering) && is_on(value) &&
-      (!context.has_object_store || context.feature_level < FeatureLevel::kLongRunning))
-    return invalid(" cannot be true. It needs --object-store, and version 0.4.0 on all nodes.");
+  if (is_setting(key, setting::kTiering) && is_on(value) && !context.has_object_store)
+    return invalid(" cannot be true. It needs --object-store.");
   if (key.effect == ConfigEffect::kUnavailable && is_on(value))
     return invalid(" cannot be true. " + std::string(key.documentation));
   // A larger max.message.bytes is capped instead.
@@ -178,15 +173,12 @@ void replace_limits(const ConfigKey& key, const RetentionPolicy& with, TopicConf
 }
 
 // An empty value deletes the key.
-void store_value(const ConfigContext& context, const ConfigKey& key, std::string value,
-                 TopicConfigChange& change) {
+void store_value(const ConfigKey& key, std::string value, TopicConfigChange& change) {
   if (was_ignored(key)) {
-    const bool can_apply = context.feature_level >= applied_from(key);
     // Tools expect to read back the value that stands for the default.
-    const bool is_verbatim = !can_apply || removes_setting(key, value);
+    const bool is_verbatim = removes_setting(key, value);
     change.settings.emplace_back(verbatim_setting(key),
                                  is_verbatim ? std::exchange(value, "") : "");
-    if (!can_apply) return;
   }
   if (is_setting(key, setting::kMaxMessageBytes)) {
     const bool is_capped = number_of(value) > limits::kMaxMessageBytes;
@@ -202,7 +194,7 @@ void store_value(const ConfigContext& context, const ConfigKey& key, std::string
 AdminResult<> add_edit(const ConfigContext& context, const Topic& topic, const ConfigKey& key,
                        const ConfigEdit& edit, TopicConfigChange& change) {
   if (edit.operation == ConfigOperation::kDelete) {
-    store_value(context, key, "", change);
+    store_value(key, "", change);
     if (is_retention(key) && topic.own.retention)
       replace_limits(key, inherited_policy(context), change);
     return {};
@@ -218,13 +210,12 @@ AdminResult<> add_edit(const ConfigContext& context, const Topic& topic, const C
   if (is_retention(key) && own != *value) {
     const std::int64_t limit = limit_for(key, *value);
     replace_limits(key, {.hard_ms = limit, .size_bytes = limit}, change);
-    if (key.effect == ConfigEffect::kRetentionBytes &&
-        context.feature_level >= FeatureLevel::kLongRunning)
+    if (key.effect == ConfigEffect::kRetentionBytes)
       change.settings.emplace_back(setting::kSizeFloor, std::to_string(limit));
   }
   if (key.setting != nullptr)
     *value = translate_choice(*value, key.setting->kafka.choices, key.setting->choices);
-  store_value(context, key, std::move(*value), change);
+  store_value(key, std::move(*value), change);
   return {};
 }
 
@@ -272,7 +263,6 @@ ConfigContext config_context(const CoreLoop& loop, const TopicName& name) {
   ConfigContext context{.name = name,
                         .node_max_message_bytes = loop.node().config.max_message_bytes,
                         .node_default_partitions = loop.node().config.default_partitions,
-                        .feature_level = loop.image().feature_level,
                         .has_object_store = loop.node().remote != nullptr};
   std::vector<std::string> keys{std::string(setting::kDefaultPartitions),
                                 std::string(setting::kTopicAutoCreate)};

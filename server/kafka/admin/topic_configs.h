@@ -52,7 +52,6 @@ struct ConfigContext {
   OwnSettings inherited;
   std::uint64_t node_max_message_bytes = 0;
   std::uint32_t node_default_partitions = 0;
-  FeatureLevel feature_level = kSupportedFeatureLevel;
   bool has_object_store = false;
 };
 

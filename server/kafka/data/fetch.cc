@@ -240,7 +240,7 @@ NodeId FetchCall::closest_follower(const Part& part, const PartitionRecord& reco
     if (id == record.main) return 0;
     if (closest == 0 || id == self) closest = id;
   }
-  return image.feature_level >= FeatureLevel::kLongRunning ? closest : 0;
+  return closest;
 }
 
 void FetchCall::set_error(FetchedPartition& result, const Error& error) const {

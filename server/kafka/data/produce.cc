@@ -134,14 +134,11 @@ void reject_batch(ProduceResult& result, Rejection rejection) {
 // The producer gets no error, so a loop also warns each time that its count has doubled.
 void count_ignored_delays(CoreLoop& loop, const Topic& topic, const batch::WrappedBatch& wrapped) {
   std::uint64_t& total = loop.counters().ignored_delays;
-  const std::uint64_t before =
-      std::exchange(total, total + wrapped.malformed_delays + wrapped.undelayed);
+  const std::uint64_t before = std::exchange(total, total + wrapped.malformed_delays);
   if (std::bit_width(total) == std::bit_width(before)) return;
-  const char* const reason = wrapped.undelayed > 0
-                                 ? "the feature level is below 4"
-                                 : "its value must be milliseconds since 1970, with only digits";
   log::warn("ignored the header andyx-deliver-at, so a record is not delayed",
-            {{"topic", topic.name.path()}, {"reason", reason}});
+            {{"topic", topic.name.path()},
+             {"reason", "its value must be milliseconds since 1970, with only digits"}});
 }
 
 class ProduceCall;
@@ -389,22 +386,19 @@ void ProduceCall::submit(const RequestedTopic& topic, std::size_t topic_hash,
   const bool compressed = settings.codec || is_compressed_batch(produced.records.span());
   const std::uint64_t began_ns = compressed ? net::monotonic_ns() : 0;
   // append() rejects the delays that the topic does not allow.
-  batch::DelayRules delays{.now_us = net::wall_time_us()};
-  if (loop_.image().feature_level >= FeatureLevel::kVisibleProblems)
-    delays.max_delay_us = batch::DelayRules::kNoLimit;
+  const batch::DelayRules delays{.now_us = net::wall_time_us(),
+                                 .max_delay_us = batch::DelayRules::kNoLimit};
   auto wrapped = batch::wrap_kafka_batch(
-      produced.records.span(),
-      {.max_message_bytes =
-           max_message_bytes(*topic.topic(), loop_.node().config.max_message_bytes),
-       .allow_zstd = exchange_->version() >= kProduceZstdVersion,
-       .log_append_time = part.log_append_time,
-       .allow_transactional = transaction_.has_value(),
-       .require_keys = topic.topic()->effective.compaction.enabled(),
-       .max_inflated_bytes = loop_.node().config.max_message_bytes,
-       .allow_empty_header_names = loop_.image().feature_level >= FeatureLevel::kLongRunning,
-       .topic = settings,
-       .now_ms = delays.now_us / 1'000,
-       .delays = delays});
+      produced.records.span(), {.max_message_bytes = max_message_bytes(
+                                    *topic.topic(), loop_.node().config.max_message_bytes),
+                                .allow_zstd = exchange_->version() >= kProduceZstdVersion,
+                                .log_append_time = part.log_append_time,
+                                .allow_transactional = transaction_.has_value(),
+                                .require_keys = topic.topic()->effective.compaction.enabled(),
+                                .max_inflated_bytes = loop_.node().config.max_message_bytes,
+                                .topic = settings,
+                                .now_ms = delays.now_us / 1'000,
+                                .delays = delays});
   if (compressed) state_.add_decompression_time(net::monotonic_ns() - began_ns);
   if (!wrapped) {
     batch::KafkaRejection& invalid = wrapped.error();

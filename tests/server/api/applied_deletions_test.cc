@@ -21,16 +21,5 @@ TEST_CASE("erasure waits until a follower has applied the deletions before the r
   CHECK_FALSE(required.missing(follower, image).empty());
 }
 
-TEST_CASE("erasure names the required version if a main may be too old to report") {
-  const Image image{};
-  const AppliedDeletions follower{.replicas = {{3, 100, false}}};
-  RequiredDeletions required;
-  CHECK_FALSE(required.missing(follower, image).contains("0.4.0"));
-  required.add_outdated_node();
-  CHECK(required.missing(follower, image).contains("0.4.0"));
-  required.add(1, {.replicas = {{3, 100, true}}});
-  CHECK(required.missing(follower, image).empty());
-}
-
 }  // namespace
 }  // namespace andyx::server

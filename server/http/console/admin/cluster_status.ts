@@ -13,7 +13,6 @@ export interface ClusterNode {
   zone?: string | null;
   server_version: string | null;
   note: string;
-  // These two are null if the controller runs a version before 0.7.0.
   verdict: string | null;
   evidence: string | null;
   demoted_by_operator: boolean;

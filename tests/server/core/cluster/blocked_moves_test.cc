@@ -46,7 +46,8 @@ TEST_CASE("the partition with the fewest in-sync replicas gets a slot first") {
 }
 
 TEST_CASE("a reassignment lowers an explicit min-in-sync only when its replicas are in sync") {
-  for (const FeatureLevel level : {FeatureLevel::kLongRunning, FeatureLevel::kSecondFailure}) {
+  // A log entry from level 2 is replayed with the rule of that level.
+  for (const FeatureLevel level : {FeatureLevel{2}, kOldestServedLevel}) {
     Cluster cluster(4);
     REQUIRE(
         cluster.apply(RaiseFeatureLevelCommand{level, {{1, 1}, {2, 1}, {3, 1}, {4, 1}}}).status);
@@ -55,7 +56,7 @@ TEST_CASE("a reassignment lowers an explicit min-in-sync only when its replicas 
     NodeId target = 1;
     while (holds(cluster.at().replicas, target)) ++target;
     REQUIRE(cluster.apply(AssignReplicasCommand{1, 0, {target}}).status);
-    const std::uint32_t meanwhile = level == FeatureLevel::kSecondFailure ? 2 : 1;
+    const std::uint32_t meanwhile = level == kOldestServedLevel ? 2 : 1;
     CHECK(cluster.at().min_in_sync == meanwhile);
     REQUIRE(cluster
                 .apply(ChangeReplicasCommand{

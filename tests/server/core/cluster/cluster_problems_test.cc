@@ -8,7 +8,6 @@
 
 #include "server/core/cluster/cluster_status.h"
 #include "server/core/cluster/problem_kinds.h"
-#include "server/core/cluster/released_notes.h"
 #include "server/core/metadata/problem_mutes.h"
 #include "tests/server/core/metadata/cluster_history.h"
 
@@ -72,15 +71,6 @@ struct Observed {
     return all;
   }
   Problems listed() const { return listed(summary().problems); }
-  // Returns what a node derives from the notes alone, which is all that 0.6.0 sends.
-  Problems listed_from_notes() const {
-    std::vector<ReleasedNodeNote> nodes;
-    for (const NodeRecord& node : image.nodes) {
-      nodes.push_back(
-          {node.id, std::string(status_word(node, facts)), node_note(image, node, facts)});
-    }
-    return listed(released_status_problems(summary().notes, nodes));
-  }
   void mute(const ProblemMute& one) { REQUIRE(MuteProblemsCommand{{one}}.apply(image, 0).status); }
   void mute_by_id(const Problem& one) {
     mute({.problem = one.id(),
@@ -190,12 +180,11 @@ constexpr std::array kConditions{
     Condition{&problems::kUpgradeHeld,
               [](Observed& c, bool on) {
                 c.facts.reports[2].holds_upgrade = true;
-                c.image.feature_level =
-                    on ? FeatureLevel::kVisibleProblems : kSupportedFeatureLevel;
+                c.image.feature_level = on ? kOldestServedLevel : kSupportedFeatureLevel;
               }},
     Condition{&problems::kUpgradeIncomplete,
               [](Observed& c, bool on) {
-                c.image.feature_level = FeatureLevel::kVisibleProblems;
+                c.image.feature_level = kOldestServedLevel;
                 c.facts.reports[2].feature_level =
                     on ? c.image.feature_level : kSupportedFeatureLevel;
               }},
@@ -229,10 +218,11 @@ void for_each_condition(const std::function<void(Observed&, const Condition&)>& 
   }
 }
 
-TEST_CASE("each code that replaces a note is listed until its remedy is followed") {
+TEST_CASE("each code of the status is listed until its remedy is followed") {
   for (const ProblemKind* kind : problems::kAll) {
     INFO(std::string(kind->code));
-    if (kind->origin == ProblemOrigin::kCluster && !kind->former_code.empty())
+    if (kind->origin == ProblemOrigin::kCluster &&
+        (kind->describes_node || kind->concerns_only_operators))
       CHECK(std::ranges::count(kConditions, kind, &Condition::kind) == 1);
   }
   for_each_condition([](Observed& cluster, const Condition& condition) {
@@ -244,35 +234,19 @@ TEST_CASE("each code that replaces a note is listed until its remedy is followed
   });
 }
 
-TEST_CASE("a mute of a former code covers the codes that replace it") {
+TEST_CASE("a stored mute of node_note or cluster_note mutes nothing") {
   for_each_condition([](Observed& cluster, const Condition& condition) {
-    cluster.mute({std::string(condition.kind->former_code), 100, true});
-    CHECK(with_code(cluster.listed(), condition.kind->code).muted_until_us == 100);
+    for (const char* problem : {"node_note", "node_note:2", "cluster_note"})
+      cluster.mute({problem, 100, true});
+    CHECK(list_mutes(cluster.image).size() == 3);
+    CHECK(with_code(cluster.listed(), condition.kind->code).muted_until_us == 0);
   });
 }
 
-TEST_CASE("the notes of a released controller are listed, and the mutes of their ids still apply") {
-  for_each_condition([](Observed& cluster, const Condition& condition) {
-    if (condition.kind == &problems::kVotersOffline) return;  // It is recognized in the notes.
-    const Problems notes = cluster.listed_from_notes();
-    CHECK(notes.size() == cluster.listed().size());
-    CHECK(std::ranges::count(notes, condition.kind->former_code, &Problem::code) > 0);
-    for (const Problem& note : notes) cluster.mute_by_id(note);
-    CHECK(with_code(cluster.listed(), condition.kind->code).muted_until_us == 100);
-  });
-}
-
-TEST_CASE_FIXTURE(Observed, "a muted note with several parts covers them, but not a later one") {
-  set(2, &NodeRecord::demoted_by_operator, true);
-  facts.reports[2].disk_problems = {
-      node_problem(problems::kDiskDrained, 2, "has drained /a", "/a")};
-  mute_by_id(with_code(listed_from_notes(), problems::kNodeNote.code));
-  Problems all = listed();
-  std::ranges::reverse(all);  // A node keeps its problems in another order than the notes have.
-  apply_mutes(all, image, 0);
-  CHECK(std::ranges::count(all, 100, &Problem::muted_until_us) == 2);
-  facts.reports[2].damaged = partition_if(true);
-  CHECK(with_code(listed(), problems::kReplicasDamaged.code).muted_until_us == 0);
+TEST_CASE_FIXTURE(Observed, "an upgrade to the oldest served level is never held") {
+  image.feature_level = FeatureLevel{};
+  facts.reports[2].holds_upgrade = true;
+  CHECK_FALSE(summary().upgrade_held);
 }
 
 TEST_CASE_FIXTURE(Observed, "the mute of stopped metadata does not hide stopped storage") {
@@ -284,16 +258,15 @@ TEST_CASE_FIXTURE(Observed, "the mute of stopped metadata does not hide stopped 
 
 TEST_CASE("a tenant sees only the errors of nodes, and none of their details") {
   for_each_condition([](Observed& cluster, const Condition& condition) {
-    for (Problems all : {cluster.listed(), cluster.listed_from_notes()}) {
-      const auto errors = std::ranges::count(all, true, &Problem::is_error);
-      hide_node_details(all);
-      CHECK(std::ranges::count(all, true, &Problem::is_error) == errors);
-      for (const Problem& one : all) {
-        CHECK(one.tenant.empty());
-        CHECK((one.is_error || condition.kind->former_code == problems::kClusterNote.code));
-        CHECK_FALSE((one.id() + one.summary).contains("secret"));
-        for (const std::string& effect : one.effects) CHECK_FALSE(effect.contains("secret"));
-      }
+    Problems all = cluster.listed();
+    const auto errors = std::ranges::count(all, true, &Problem::is_error);
+    hide_node_details(all);
+    CHECK(std::ranges::count(all, true, &Problem::is_error) == errors);
+    for (const Problem& one : all) {
+      CHECK(one.tenant.empty());
+      CHECK((one.is_error || !condition.kind->describes_node));
+      CHECK_FALSE((one.id() + one.summary).contains("secret"));
+      for (const std::string& effect : one.effects) CHECK_FALSE(effect.contains("secret"));
     }
   });
 }

@@ -322,12 +322,15 @@ TEST_CASE("a cluster is not healthy while a node has not reported or is stopping
 TEST_CASE("the nodes that keep the feature level from rising are listed") {
   Cluster cluster(4);
   ClusterFacts facts = facts_of(cluster, {1, 2, 3});
-  facts.reports[2].feature_level = facts.reports[3].feature_level = FeatureLevel::kInitial;
+  REQUIRE(
+      cluster.apply(RaiseFeatureLevelCommand{kOldestServedLevel, {{1, 1}, {2, 1}, {3, 1}, {4, 1}}})
+          .status);
+  facts.reports[2].feature_level = facts.reports[3].feature_level = kOldestServedLevel;
   const ClusterSummary mixed = summary_of(cluster.image(), facts);
-  CHECK(says(mixed, "the feature level stays at 0 until nodes 2, 3 are upgraded"));
+  CHECK(says(mixed, "the feature level stays at 5 until nodes 2, 3 are upgraded"));
   CHECK(mixed.healthy);
   REQUIRE(cluster.lose(4).status);
-  CHECK(says(of(cluster, {1, 2, 3}), "the feature level stays at 0 until node 4 is started"));
+  CHECK(says(of(cluster, {1, 2, 3}), "the feature level stays at 5 until node 4 is started"));
   Image raised = cluster.image();
   raised.feature_level = kSupportedFeatureLevel;
   CHECK_FALSE(says(summary_of(raised, facts), "feature level"));

@@ -11,8 +11,7 @@ namespace {
 // Four nodes, and the indexed topic "t" with one partition whose replicas are in this order.
 struct IndexedCluster : RunningCore {
   explicit IndexedCluster(const std::vector<NodeId>& replicas) : RunningCore(4) {
-    const RaiseFeatureLevelCommand raise{FeatureLevel::kSecondFailure,
-                                         {{1, 1}, {2, 1}, {3, 1}, {4, 1}}};
+    const RaiseFeatureLevelCommand raise{kOldestServedLevel, {{1, 1}, {2, 1}, {3, 1}, {4, 1}}};
     REQUIRE(cluster.apply(raise).status);
     const auto factor = static_cast<std::uint32_t>(replicas.size());
     REQUIRE(cluster.apply(CreateTopicCommand{topic_name("t"), 1, factor, replicas}).status);

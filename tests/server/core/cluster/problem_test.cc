@@ -21,7 +21,7 @@ Problem problem_in(const ProblemKind& kind, const std::string& tenant, int topic
 struct MutedCluster {
   Image image;
 
-  MutedCluster() { image.feature_level = FeatureLevel::kVisibleProblems; }
+  MutedCluster() { image.feature_level = kOldestServedLevel; }
   Status mute(const ProblemMute& one, TimeUs time_us = 0) {
     return MuteProblemsCommand{{one}}.apply(image, time_us).status;
   }
@@ -87,26 +87,16 @@ TEST_CASE("an error is listed however many tenants have warnings") {
 }
 
 TEST_CASE_FIXTURE(MutedCluster, "a mute ends at its time, or if its warning becomes an error") {
-  Problem one = problem_in(problems::kNodeNote, "shop");
+  Problem one = problem_in(problems::kDeadLetters, "shop");
   REQUIRE(mute({one.id(), 100}));
   CHECK_FALSE(alerts(one, 99));
   CHECK(alerts(one, 100));
-  CHECK(alerts(problem_in(problems::kNodeNote, "bank")));
+  CHECK(alerts(problem_in(problems::kDeadLetters, "bank")));
   one.is_error = true;
   CHECK(alerts(one));
   REQUIRE(mute({one.code, 200, true}, 100));
   CHECK_FALSE(alerts(one, 100));
   CHECK(list_mutes(image).size() == 1);
-}
-
-TEST_CASE_FIXTURE(MutedCluster, "muting one note of a node does not hide its next note") {
-  Problem note(problems::kNodeNote, "node 2 is draining 17 replicas");
-  note.nodes = {2};
-  REQUIRE(mute({.problem = note.id(), .until_us = 100, .fingerprint = note.fingerprint()}));
-  note.summary = "node 2 is draining 9 replicas";
-  CHECK_FALSE(alerts(note));
-  note.summary += "; has corrupt data";
-  CHECK(alerts(note));
 }
 
 TEST_CASE_FIXTURE(MutedCluster, "an accepted loss does not hide a later one") {
@@ -118,14 +108,12 @@ TEST_CASE_FIXTURE(MutedCluster, "an accepted loss does not hide a later one") {
   CHECK(alerts(loss));
 }
 
-TEST_CASE_FIXTURE(MutedCluster, "mutes are bounded, and need all nodes to be upgraded") {
+TEST_CASE_FIXTURE(MutedCluster, "mutes are bounded") {
   MuteProblemsCommand many;
   for (int index = 0; index < 5'000; ++index) many.mutes.push_back({std::to_string(index), 100});
   REQUIRE(many.apply(image, 0).status);
   CHECK(mute({"another", 200}).error().code == ErrorCode::kLimitReached);
   CHECK(mute({"another", 200}, 100));
-  image.feature_level = FeatureLevel::kSecondFailure;
-  CHECK(mute({"another", 200}).error().code == ErrorCode::kUnsupportedVersion);
 }
 
 }  // namespace

@@ -12,10 +12,9 @@ namespace {
 
 // Node 1 is the controller. All nodes observe each other, and find nothing at first.
 struct ObservedCluster : RunningCore {
-  explicit ObservedCluster(NodeId nodes = 3, FeatureLevel level = FeatureLevel::kVersion070)
-      : RunningCore(nodes) {
+  explicit ObservedCluster(NodeId nodes = 3) : RunningCore(nodes) {
     for (NodeId node = 1; node <= nodes; ++node) {
-      health[node].feature_level = level;
+      health[node].feature_level = kOldestServedLevel;
       health[node].observations = Observations{.commit_ms = 2, .has_recent_commit = true};
       for (const NodeId peer : ObserverRing(cluster.image()).observed_by(node))
         health[node].observations->peers.push_back({peer, cluster.incarnation(peer), true});
@@ -24,7 +23,7 @@ struct ObservedCluster : RunningCore {
     REQUIRE(cluster.create("orders", 2 * nodes, 3).status);
     publish();
     run(6'000);
-    REQUIRE(cluster.image().feature_level == level);
+    REQUIRE(cluster.image().feature_level == kOldestServedLevel);
   }
 
   PeerObservation& link(NodeId from, NodeId to) {
@@ -107,15 +106,6 @@ TEST_CASE("the mains of an unreachable node move to followers that it has alread
   running.set_silence(3, 2'000);
   running.run(600);
   CHECK(running.mains(3) == 0);
-}
-
-TEST_CASE("below feature level 5, a verdict moves mains without being stored") {
-  ObservedCluster running(3, FeatureLevel::kVisibleProblems);
-  running.set_silence(3, 2'000);
-  running.run(600);
-  CHECK(running.verdict(3) == NodeVerdict::kHealthy);
-  CHECK(running.mains(3) == 0);
-  CHECK(running.refusals.empty());
 }
 
 TEST_CASE("one failing link demotes nobody") {
@@ -301,26 +291,24 @@ TEST_CASE("a node is starting until it has applied its own registration") {
 }
 
 TEST_CASE("a starting node takes over only the mains that no other node can take") {
-  for (const FeatureLevel level : {FeatureLevel::kVisibleProblems, FeatureLevel::kVersion070}) {
-    for (const bool crashes : {false, true}) {
-      ObservedCluster running(3, level);
-      running.restart(3);
-      running.catching_up = false;
-      running.request(ElectMainCommand{.topic_id = running.topic, .partition = 0, .node = 2});
-      REQUIRE(running.cluster.propose({2, 3}).status);
-      running.publish();
-      REQUIRE(running.mains(2) > 1);
-      if (crashes) {
-        running.beating.erase(2);
-        running.core.connection_closed(2, running.now);
-      } else {
-        running.health[2].stopping = true;
-      }
-      running.run(900);
-      CHECK(running.mains(2) == 0);
-      CHECK(running.mains(3) == 1);
-      CHECK(running.cluster.at().main == 3);
+  for (const bool crashes : {false, true}) {
+    ObservedCluster running;
+    running.restart(3);
+    running.catching_up = false;
+    running.request(ElectMainCommand{.topic_id = running.topic, .partition = 0, .node = 2});
+    REQUIRE(running.cluster.propose({2, 3}).status);
+    running.publish();
+    REQUIRE(running.mains(2) > 1);
+    if (crashes) {
+      running.beating.erase(2);
+      running.core.connection_closed(2, running.now);
+    } else {
+      running.health[2].stopping = true;
     }
+    running.run(900);
+    CHECK(running.mains(2) == 0);
+    CHECK(running.mains(3) == 1);
+    CHECK(running.cluster.at().main == 3);
   }
 }
 

@@ -79,14 +79,13 @@ TEST_CASE_FIXTURE(TwoTopics, "a tenant sees the problems of the nodes that hold 
   }
   CHECK(seen(kSingle, {problems::kNoController, ""}, {other}).size() == 1);
   for (const ProblemKind* kind : {&problems::kUpgradeHeld, &problems::kUpgradeIncomplete,
-                                  &problems::kSingleVoter, &problems::kClusterNote})
+                                  &problems::kSingleVoter, &problems::kVoterZonesUneven})
     CHECK(seen(kSingle, {*kind, ""}, {holder}).empty());
   CHECK(seen(kSingle, discard_problem(5)).empty());
 }
 
-TEST_CASE_FIXTURE(TwoTopics, "each replica that is given up changes the time, from level 5") {
+TEST_CASE_FIXTURE(TwoTopics, "each replica that is given up changes the time") {
   Image changed = image();
-  CHECK_FALSE(NoteGivenUpCommand{kSingle}.apply(changed, 1).status);
   changed.feature_level = FeatureLevel::kVersion070;
   CHECK_FALSE(NoteGivenUpCommand{99}.apply(changed, 1).status);
   TimeUs previous_us = 0;

@@ -15,11 +15,11 @@
 namespace andyx::server::test::zones_test {
 namespace {
 
-// A cluster at feature level 1. Each letter of `layout` is the zone of one node; '-' means none.
+// Each letter of `layout` is the zone of one node; '-' means none.
 class ZonedCluster : public RunningCore {
  public:
   explicit ZonedCluster(const std::string& layout) : RunningCore(1) {
-    REQUIRE(cluster.apply(RaiseFeatureLevelCommand{FeatureLevel::kSafeDefaults, {{1, 1}}}).status);
+    REQUIRE(cluster.apply(RaiseFeatureLevelCommand{kOldestServedLevel, {{1, 1}}}).status);
     label(1, layout.front());
     for (const char zone : layout.substr(1)) add_node(zone);
   }
@@ -27,7 +27,7 @@ class ZonedCluster : public RunningCore {
   void add_node(char zone) {
     const auto node = static_cast<NodeId>(image().nodes.size() + 1);
     RegisterNodeCommand command{node, {1, node}, 1, "localhost", 6540};
-    command.feature_level = FeatureLevel::kSafeDefaults;
+    command.feature_level = kOldestServedLevel;
     order(command);
     label(node, zone);
     beating.insert(node);
@@ -269,7 +269,7 @@ TEST_CASE("an invalid zone name is rejected and changes nothing") {
         std::string("z\xc3\xbcrich"), std::string(kMaxZoneNameBytes + 1, 'x')}) {
     CHECK(code_of(zoned.cluster.apply(SetNodeZoneCommand{1, 1, name})) == ErrorCode::kBadArgument);
     RegisterNodeCommand registration{2, {1, 2}, 1, "localhost", 6540};
-    registration.feature_level = FeatureLevel::kSafeDefaults;
+    registration.feature_level = kOldestServedLevel;
     registration.zone = name;
     CHECK(code_of(zoned.cluster.apply(registration)) == ErrorCode::kBadArgument);
   }
