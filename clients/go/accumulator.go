@@ -51,24 +51,23 @@ type accumulator struct {
 	inCallback func() bool          // whether the caller is in one of the producer
 	now        func() time.Duration // of a steady clock
 
-	mutex        sync.Mutex
-	slots        []accumulatorSlot // by partition; their number only grows
-	sealed       []sealedBatch     // not yet taken
-	turns        partitionTurns    // of messages without a key
-	unsealed     []uint32          // partitions that may have an open batch
-	window       sendWindow
-	inFlight     int // batches of all partitions that are sealed and not answered
-	waking       int // callers of SendAndWait whose message has an outcome and who have not resumed yet
-	lingers      bool
-	closed       *Error
-	failed       *Error // for good: fenced, or its place can't be had again
-	first        *Error // since the last flush
-	stats        ProducerStats
-	untold       int // bytes that are answered, and whose callbacks have not been called yet
-	maxBytes     int // of a message of the topic; 0: not known
-	partitioner  batch.Partitioner
-	acceptsNulls bool
-	maxBatch     int // bytes; 0: not known
+	mutex       sync.Mutex
+	slots       []accumulatorSlot // by partition; their number only grows
+	sealed      []sealedBatch     // not yet taken
+	turns       partitionTurns    // of messages without a key
+	unsealed    []uint32          // partitions that may have an open batch
+	window      sendWindow
+	inFlight    int // batches of all partitions that are sealed and not answered
+	waking      int // callers of SendAndWait whose message has an outcome and who have not resumed yet
+	lingers     bool
+	closed      *Error
+	failed      *Error // for good: fenced, or its place can't be had again
+	first       *Error // since the last flush
+	stats       ProducerStats
+	untold      int // bytes that are answered, and whose callbacks have not been called yet
+	maxBytes    int // of a message of the topic; 0: not known
+	partitioner batch.Partitioner
+	maxBatch    int // bytes; 0: not known
 
 	changed chan struct{} // closed when something has, while somebody waits
 	waiters int
@@ -117,9 +116,6 @@ func (a *accumulator) add(ctx context.Context, m *OutMessage, done func(Delivere
 		if size := m.sizeBytes(); size > a.maxBytes {
 			return fail(ErrMessageTooLarge, "the message has %d bytes, but the topic's limit is %d", size, a.maxBytes)
 		}
-	}
-	if !a.acceptsNulls && m.hasNulls() {
-		return needsNewerServer("a null payload or header value")
 	}
 	partition, err := a.partitionFor(m)
 	if err != nil {
@@ -308,10 +304,10 @@ func (a *accumulator) tellWaiters() {
 	}
 }
 
-func (a *accumulator) setTopicFeatures(partitioner batch.Partitioner, acceptsNulls bool) {
+func (a *accumulator) setPartitioner(partitioner batch.Partitioner) {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
-	a.partitioner, a.acceptsNulls = partitioner, acceptsNulls
+	a.partitioner = partitioner
 }
 
 func (a *accumulator) partitionFor(m *OutMessage) (uint32, *Error) {

@@ -187,15 +187,7 @@ func (a *Admin) CreateTopic(ctx context.Context, topic string, spec TopicSpec) (
 	if err != nil {
 		return nil, err
 	}
-	request := wire.Ask(protocol.BodyTopicCreate, path, orDefault(spec.Partitions, 1), spec.ReplicationFactor, spec.MainOnly, spec.Compacted)
-	var node uint32
-	if spec.Compacted {
-		var unsupported error
-		if node, unsupported = nodeWithQueues(ctx, a.core, "a compacted topic"); unsupported != nil {
-			return nil, unsupported
-		}
-	}
-	return onlyEntry(askNode(ctx, a.core, node, once, request, readTopics))
+	return askOne(ctx, a.core, once, readTopics, protocol.BodyTopicCreate, path, orDefault(spec.Partitions, 1), spec.ReplicationFactor, spec.MainOnly, spec.Compacted)
 }
 
 // AlterTopic adds partitions or changes the replication factor. Existing subscriptions consume new partitions from
@@ -253,12 +245,7 @@ func (a *Admin) CreateSubscription(ctx context.Context, topic, name string, spec
 		return nil, err
 	}
 	kind, mode, queue := wireType(spec.Type, spec.Mode)
-	fields := []any{path, name, kind, mode, spec.Start.field(), spec.KeyOrdered, queue, delivery}
-	if !queue && delivery == nil {
-		return askOne(ctx, a.core, once, readSubscriptions, protocol.BodySubscriptionCreate, fields...)
-	}
-	filtered := spec.Where != "" || spec.Key != ""
-	return a.askForSubscription(ctx, "a queue or DeliverySettings", spec.Delivery, filtered, spec.DeadLetterExpired, once, wire.Ask(protocol.BodySubscriptionCreate, fields...))
+	return askOne(ctx, a.core, once, readSubscriptions, protocol.BodySubscriptionCreate, path, name, kind, mode, spec.Start.field(), spec.KeyOrdered, queue, delivery)
 }
 
 // AlterSubscription changes a subscription without losing its position. If the type, mode or key ordering changes,
@@ -273,11 +260,9 @@ func (a *Admin) AlterSubscription(ctx context.Context, topic, name string, chang
 		return nil, err
 	}
 	kind, _, queue := wireType(valueOf(change.Type), SubscriptionResilient)
-	filtered := valueOf(change.Where) != "" || valueOf(change.Key) != ""
-	request := wire.Ask(protocol.BodySubscriptionAlter, path, name,
+	return askOne(ctx, a.core, again, readSubscriptions, protocol.BodySubscriptionAlter, path, name,
 		change.Type != nil, kind, queue, change.Mode != nil, valueOf(change.Mode).number(),
 		change.KeyOrdered != nil, valueOf(change.KeyOrdered), delivery)
-	return a.askForSubscription(ctx, "AlterSubscription", change.Delivery, filtered, valueOf(change.DeadLetterExpired), again, request)
 }
 
 // DeleteSubscription deletes a subscription and disconnects its consumers.

@@ -107,19 +107,13 @@ func (a *attachment) subscribed(coordinator *link, reply *wire.SubscribeReply, a
 	coordinator.attachments[attachmentID{a.subscriptionID, a.epoch}] = a
 	a.consumer.links.add(coordinator)
 	a.failures = 0
-	if a.consumer.options.Type == SubscriptionQueue && !reply.Queue { // a proxy has forwarded to an older node
-		a.consumer.end(needsNewerServer("SubscriptionQueue"))
-		return
-	}
 	buffer, kind := &a.consumer.buffer, typeOf(reply.Type, reply.Queue)
-	if reply.Described && (kind != buffer.kind || reply.KeyOrdered != buffer.keyOrdered) {
+	if kind != buffer.kind || reply.KeyOrdered != buffer.keyOrdered {
 		a.consumer.dropStreams() // they follow the previous rules
 		buffer.describe(kind, reply.KeyOrdered)
 	}
 	a.noRecreate = reply.NoRecreate
-	if reply.Described {
-		buffer.setMode(SubscriptionMode(reply.Mode))
-	}
+	buffer.setMode(SubscriptionMode(reply.Mode))
 	a.sessionMs = int64(orDefault(reply.SessionTimeoutMs, consumerSessionMs))
 	a.pings.startEvery(max(a.sessionMs/signsOfLifePerSession, 1), a.ping)
 	buffer.setLease(askedAt + a.leaseTime())

@@ -22,7 +22,7 @@ func newTestQueue(t *testing.T, keyOrdered bool, worker *workerState) *testQueue
 	q := &testQueue{Consumer: newTestConsumer(t, ConsumerOptions{Type: SubscriptionQueue, KeyOrdered: keyOrdered}), t: t}
 	q.receiveBuffer = &q.impl.buffer
 	q.now, q.worker = func() time.Duration { return q.clock }, worker
-	q.streamOpened(0, streamRules{ackTimeoutMs: 1000, deadLetters: true, takesClaims: true}, 0)
+	q.streamOpened(0, streamRules{ackTimeoutMs: 1000, takesClaims: true}, 0)
 	return q
 }
 

@@ -5,12 +5,11 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // Version is the version of this client.
-const Version = "0.7.0"
+const Version = "0.8.0"
 
 // ClientOptions configures Connect. Fields with a zero value use their defaults.
 type ClientOptions struct {
@@ -92,8 +91,7 @@ type core struct {
 	closing    *Error
 	goroutines sync.WaitGroup // added to on the loop
 
-	knowsControls atomic.Bool // some node has announced abilityControls
-	keys          keyTopics
+	keys keyTopics
 }
 
 func (c *core) logger() *slog.Logger { return orDefault(c.options.Logger, slog.Default()) }
@@ -111,7 +109,7 @@ type Client struct {
 // Connect connects to the first server that responds. The context applies only to this call.
 //
 // It can fail with ErrUnreachable, ErrTimedOut, ErrBadArgument (an invalid address or file), ErrNotEncrypted,
-// ErrUnauthorized, ErrWrongCluster or ErrUnsupportedVersion.
+// ErrUnauthorized, ErrWrongCluster or ErrUnsupportedVersion (a server before 0.7.0).
 func Connect(ctx context.Context, options ClientOptions) (*Client, error) {
 	c, err := newCore(options)
 	if err != nil {

@@ -190,15 +190,6 @@ func (c *Client) subscribe(ctx context.Context, options ConsumerOptions, worker 
 	if err != nil {
 		return nil, err
 	}
-	if worker != nil {
-		if _, err := nodeWith(ctx, c.core, abilityWorkers, needsWorkers()); err != nil {
-			return nil, err
-		}
-	} else if options.Type == SubscriptionQueue {
-		if _, err := nodeWithQueues(ctx, c.core, "SubscriptionQueue"); err != nil {
-			return nil, err
-		}
-	}
 	if err := c.prepareSubscribe(ctx, &options); err != nil {
 		return nil, err
 	}
@@ -347,8 +338,7 @@ func (c *Consumer) Unacknowledge(m *Message, delay time.Duration) {
 func (c *Consumer) Extend(m *Message) { c.impl.buffer.answerMessage(answer{kind: AnswerExtend}, m) }
 
 // DeadLetter moves a message to the dead-letter topic without further retries. The first 512 bytes of reason are
-// stored with it. If the server is older than 0.3.0, the message is unacknowledged instead, and the next
-// FlushAnswers returns ErrUnsupportedVersion.
+// stored with it.
 func (c *Consumer) DeadLetter(m *Message, reason string) {
 	c.impl.buffer.answerMessage(deadLetterAnswer(reason), m)
 }

@@ -48,7 +48,7 @@ type RedriveOptions struct {
 }
 
 // DeadLetters manages the dead letters of one topic. A dead letter is pending until it is redriven or discarded.
-// It is safe for concurrent use, and requires servers of version 0.3.0 or later.
+// It is safe for concurrent use.
 type DeadLetters struct {
 	admin *Admin
 	topic string
@@ -129,10 +129,6 @@ func (d *DeadLetters) resolve(ctx context.Context, action protocol.DeadLetterAct
 	if filter.Count < 0 {
 		return 0, nil, fail(ErrBadArgument, "Count must not be negative")
 	}
-	node, err := nodeWithQueues(ctx, d.admin.core, "DeadLetters")
-	if err != nil {
-		return 0, nil, err
-	}
 	deadTopic := deadLetterTopic(path)
 	selected, err := d.selectOffsets(ctx, path, deadTopic, filter.IDs)
 	if err != nil {
@@ -152,9 +148,8 @@ func (d *DeadLetters) resolve(ctx context.Context, action protocol.DeadLetterAct
 						return count, nil, nil
 					}
 				}
-				request := wire.Ask(protocol.BodyDeadLetterResolve, path, uint32(partition), r.First, r.Last, uint8(action),
+				reply, err := ask(ctx, d.admin.core, repeat, readDeadLetterReply, protocol.BodyDeadLetterResolve, path, uint32(partition), r.First, r.Last, uint8(action),
 					filter.Subscription, options.OnlyFailedSubscription, uint32(limit))
-				reply, err := askNode(ctx, d.admin.core, node, repeat, request, readDeadLetterReply)
 				if err != nil {
 					return count, nil, err
 				}

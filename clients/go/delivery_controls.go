@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"github.com/andyx/andyx/clients/go/internal/protocol"
-	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
 const (
-	abilityControls = 1 << 11 // in HelloReply.Abilities: pausing, rate limits, expiry and cancelling
 	expiresHeader   = "andyx-expires"
 	maxSpan         = 100 * 366 * 24 * time.Hour // of a TTL, a maximum age or a pause
 	maxDeliveryRate = 1_000_000_000
@@ -21,10 +19,6 @@ const (
 	changePause  uint8 = 1
 	changeResume uint8 = 2
 )
-
-func needsControls(feature string) *Error {
-	return fail(ErrUnsupportedVersion, "%s requires a server of version 0.5.0 or later", feature).withRemedy("Upgrade all nodes of the cluster.")
-}
 
 // spanMs rounds a TTL or a pause up to milliseconds, so that a short one does not become unlimited.
 func spanMs(name string, span time.Duration) (int64, *Error) {
@@ -54,13 +48,8 @@ func (a *Admin) alterPause(ctx context.Context, topic, name string, change uint8
 	if invalid != nil {
 		return nil, invalid
 	}
-	node, err := nodeWith(ctx, a.core, abilityControls, needsControls("pausing or resuming a subscription"))
-	if err != nil {
-		return nil, err
-	}
 	// The omitted fields are those of AlterSubscription.
-	request := wire.Ask(protocol.BodySubscriptionAlter, path, name, nil, nil, nil, nil, nil, nil, nil, nil, change, pauseMs)
-	return onlyEntry(askNode(ctx, a.core, node, again, request, readSubscriptions))
+	return askOne(ctx, a.core, again, readSubscriptions, protocol.BodySubscriptionAlter, path, name, nil, nil, nil, nil, nil, nil, nil, nil, change, pauseMs)
 }
 
 // CancelMessage makes every subscription skip a delayed message. It is idempotent, and returns ErrAlreadyDue if a
@@ -70,24 +59,11 @@ func (a *Admin) CancelMessage(ctx context.Context, topic string, partition uint3
 	if invalid != nil {
 		return invalid
 	}
-	node, err := nodeWith(ctx, a.core, abilityControls, needsControls("CancelMessage"))
-	if err != nil {
-		return err
-	}
-	request := wire.Ask(protocol.BodyTopicCancel, path, partition, offset)
-	body, err := await(ctx, a.core, func(done func(any, *Error)) { a.core.cluster.call(wantedBy(ctx), node, request, again, 0, done) })
-	if err != nil {
-		return err
-	}
-	_, unexpected := expect[*wire.Done](body, nil)
-	return unexpected.orNil()
+	return askDone(ctx, a.core, again, protocol.BodyTopicCancel, path, partition, offset)
 }
 
 // applyTTL gives the message a new slice of headers, in which its expiry time replaces any earlier one.
-func (c *core) applyTTL(m *OutMessage) *Error {
-	if !c.knowsControls.Load() { // An older server would ignore the TTL and deliver the message.
-		return needsControls("a TTL")
-	}
+func (m *OutMessage) applyTTL() *Error {
 	ttlMs, err := spanMs("TTL", m.TTL)
 	if err != nil {
 		return err

@@ -56,17 +56,3 @@ func TestInvalidControlsAreRejected(t *testing.T) {
 		errorOf(admin.CreateSubscription(ctx, topic, "s", andyx.SubscriptionSpec{Delivery: andyx.DeliverySettings{MaxRate: -2}})),
 		errorOf(admin.CreateSubscription(ctx, topic, "s", andyx.SubscriptionSpec{Delivery: andyx.DeliverySettings{MaxAge: 30}})))
 }
-
-func TestControlsAreNotSentToAnOlderServer(t *testing.T) {
-	older := newMeddler(t, startServer(t).address, meddling{lacks: 1 << 11}, func() int64 { return -1 })
-	client := connect(t, andyx.ClientOptions{Servers: []string{older.address()}, FrontDoor: true})
-	topic, ctx, admin := newTopic(t, client, 1), within(t, patience), client.Admin()
-	expectErrors(t, andyx.ErrUnsupportedVersion,
-		openProducer(t, client, andyx.ProducerOptions{Topic: topic}).TrySend(andyx.OutMessage{TTL: time.Hour}, nil),
-		errorOf(admin.PauseSubscription(ctx, topic, "s", 0)),
-		errorOf(admin.ResumeSubscription(ctx, topic, "s")),
-		admin.CancelMessage(ctx, topic, 0, 0),
-		errorOf(admin.CreateSubscription(ctx, topic, "s", andyx.SubscriptionSpec{DeadLetterExpired: true})),
-		errorOf(admin.CreateSubscription(ctx, topic, "s", andyx.SubscriptionSpec{Delivery: andyx.DeliverySettings{MaxRate: 1}})),
-		errorOf(admin.AlterSubscription(ctx, topic, "s", andyx.SubscriptionChange{Delivery: andyx.DeliverySettings{MaxAge: time.Hour}})))
-}

@@ -70,7 +70,7 @@ func (c *keyCall) exchange() (any, *Error) {
 // prepareRetry returns nil when the request can be sent again, or else the error that ends the call.
 func (c *keyCall) prepareRetry(err *Error) *Error {
 	switch err.Code {
-	case ErrBadArgument, ErrUnsupportedVersion, ErrUnknownPartition, ErrUnknownTopic, ErrMessageTooLarge:
+	case ErrBadArgument, ErrUnknownPartition, ErrUnknownTopic, ErrMessageTooLarge:
 		// A node can hear of a topic after the client, so only the metadata shows that the topic is gone.
 		isEarly := err.Code == ErrUnknownTopic
 		if !isEarly && (c.isFresh || c.maybeStored) {
@@ -123,7 +123,7 @@ func (c *keyCall) prepareRetry(err *Error) *Error {
 // routesAlike reports whether a request would be the same with either metadata.
 func routesAlike(a, b *wire.TopicMetadata) bool {
 	return a.TopicID == b.TopicID && a.Partitioner == b.Partitioner && len(a.Partitions) == len(b.Partitions) &&
-		a.SupportsKeys == b.SupportsKeys && a.AcceptsNulls == b.AcceptsNulls && a.MaxMessageBytes == b.MaxMessageBytes
+		a.MaxMessageBytes == b.MaxMessageBytes
 }
 
 // pause waits, and returns an error if the context ends or the client is closed first.

@@ -12,15 +12,7 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-const (
-	abilityKeys = 1 << 12 // in HelloReply.Abilities: KeyRead, conditions and outputs
-	keySweepMs  = 50      // One timer checks all deadlines, because a timer for each request would cost too much.
-)
-
-func needsKeys(feature string) *Error {
-	return fail(ErrUnsupportedVersion, "%s requires servers of version 0.5.0 or later, and feature level 3", feature).
-		withRemedy("Upgrade all nodes of the cluster, and check its feature level with andyx-cli cluster status.")
-}
+const keySweepMs = 50 // One timer checks all deadlines, because a timer for each request would cost too much.
 
 // keyRequest is a write if it has a batch, and a read otherwise.
 type keyRequest struct {
@@ -145,11 +137,6 @@ func (r *keyRouter) start(a *keyAttempt) {
 
 func (r *keyRouter) send(a *keyAttempt) {
 	l := a.link
-	// An older node would ignore the conditions and write unconditionally.
-	if (a.batch == nil || a.conditions.Any()) && (l.hello.Abilities&abilityKeys == 0 || !a.topic.SupportsKeys) {
-		r.abandon(a, needsKeys("a key lookup or a conditional write"))
-		return
-	}
 	id := l.newID()
 	var head, end []byte
 	if a.batch != nil {

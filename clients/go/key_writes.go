@@ -257,7 +257,7 @@ func (k *Keys) prepareWrite(call *keyCall, messages []KeyWrite, options KeyWrite
 		if m.MessageID != nil && topic.DedupWindowMs == 0 && k.warnedOfIDs.CompareAndSwap(false, true) {
 			k.router.core.warnOfIgnoredIDs(k.router.path)
 		}
-		if err := k.router.core.addMessage(builder, topic, m); err != nil {
+		if err := addMessage(builder, topic, m); err != nil {
 			return nil, err
 		}
 	}
@@ -273,20 +273,17 @@ func (k *Keys) prepareWrite(call *keyCall, messages []KeyWrite, options KeyWrite
 }
 
 // addMessage checks a message against the topic's limits, and appends it to a batch.
-func (c *core) addMessage(builder *batch.Builder, topic *wire.TopicMetadata, m OutMessage) *Error {
+func addMessage(builder *batch.Builder, topic *wire.TopicMetadata, m OutMessage) *Error {
 	if err := m.applyDelay(); err != nil {
 		return err
 	}
 	if m.TTL != 0 {
-		if err := c.applyTTL(&m); err != nil {
+		if err := m.applyTTL(); err != nil {
 			return err
 		}
 	}
 	if size, limit := m.sizeBytes(), int(topic.MaxMessageBytes); limit > 0 && size > limit {
 		return fail(ErrMessageTooLarge, "the message has %d bytes, but the topic's limit is %d", size, limit)
-	}
-	if !topic.AcceptsNulls && m.hasNulls() {
-		return needsNewerServer("a null payload or header value")
 	}
 	record := batch.Record{Key: m.Key, Payload: m.Payload, TimeUs: orDefault(m.TimeUs, time.Now().UnixMicro()), DeliverAtUs: m.DeliverAtUs}
 	for _, header := range m.Headers {

@@ -63,7 +63,7 @@ type KeyEntry struct {
 	Message
 	TopicID uint32 // A topic that is deleted and created again gets another id.
 	// History distinguishes messages that had the same offset before and after a restore or an unclean election, or in
-	// two topics of one name. It is 0 for an absent key, in Keys.History, and with servers before 0.6.0.
+	// two topics of one name. It is 0 for an absent key, and in Keys.History.
 	History uint64
 }
 

@@ -21,8 +21,6 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-const abilityKeys = 1 << 12
-
 func createIndexedTopic(t *testing.T, client *andyx.Client, partitions uint32) {
 	t.Helper()
 	topic := must(client.Admin().CreateTopic(within(t, patience), t.Name(), andyx.TopicSpec{Partitions: partitions}))(t)
@@ -206,55 +204,6 @@ func TestARecreatedTopicDoesNotSatisfyAnOldVersion(t *testing.T) {
 	}))(t)
 	if got := must(keys.Get(ctx, "k"))(t); string(got.Payload) != "c!" || got.Offset != 1 {
 		t.Errorf("the key is %+v", got)
-	}
-}
-
-// hideKeys makes a server look like one without the ability, or like a cluster that does not support keys yet.
-func hideKeys(from, kind protocol.Body, body flatbuffers.Table) {
-	if kind == from && kind == protocol.BodyHelloReply {
-		var hello protocol.HelloReply
-		hello.Init(body.Bytes, body.Pos)
-		hello.MutateAbilities(hello.Abilities() &^ abilityKeys)
-	} else if kind == from {
-		var reply protocol.MetadataReply
-		var topic protocol.TopicMetadata
-		if reply.Init(body.Bytes, body.Pos); reply.TopicsLength() > 0 && reply.Topics(&topic, 0) {
-			topic.MutateSupportsKeys(false)
-		}
-	}
-}
-
-func TestAnOlderServerNeverReceivesACondition(t *testing.T) {
-	createIndexedTopic(t, connect(t, andyx.ClientOptions{}), 1)
-	ctx, end := within(t, patience), uint64(0)
-	for _, from := range []protocol.Body{protocol.BodyHelloReply, protocol.BodyMetadataReply} {
-		keys := connectIntercepted(t, func(kind protocol.Body, body flatbuffers.Table) bool {
-			if hideKeys(from, kind, body); kind == protocol.BodyProduce || kind == protocol.BodyKeyRead {
-				t.Errorf("the server received %v", kind)
-			}
-			return true
-		}).Keys(t.Name())
-		_, err := keys.PutIf(ctx, "k", nil, andyx.IfAbsent())
-		wantError(t, err, andyx.ErrUnsupportedVersion, false)
-		_, err = keys.Write(ctx, make([]andyx.KeyWrite, 1), andyx.KeyWriteOptions{Partition: andyx.ToPartition(0), IfEnd: &end})
-		wantError(t, err, andyx.ErrUnsupportedVersion, false)
-		_, err = keys.Get(ctx, "k")
-		wantError(t, err, andyx.ErrUnsupportedVersion, false)
-	}
-}
-
-func TestARetryChecksTheAbilityOfItsNewConnection(t *testing.T) {
-	createIndexedTopic(t, connect(t, andyx.ClientOptions{}), 1)
-	var writes atomic.Int32
-	keys := connectIntercepted(t, func(kind protocol.Body, body flatbuffers.Table) bool {
-		if writes.Load() > 0 {
-			hideKeys(protocol.BodyHelloReply, kind, body)
-		}
-		return kind != protocol.BodyProduce || writes.Add(1) > 1
-	}).Keys(t.Name())
-	_, err := keys.PutIf(within(t, patience), "k", nil, andyx.IfAbsent())
-	if wantError(t, err, andyx.ErrUnsupportedVersion, true); writes.Load() != 1 {
-		t.Errorf("%d writes were sent", writes.Load())
 	}
 }
 

@@ -251,7 +251,7 @@ func (l *link) open(ctx context.Context, clusterID string) (*conn, *wire.HelloRe
 		id++
 		return c.ask(id, request)
 	}
-	reply, err := ask(wire.Ask(protocol.BodyHello, uint16(1), uint16(3), options.Name, Version, clusterID,
+	reply, err := ask(wire.Ask(protocol.BodyHello, protocolVersion, protocolVersion, options.Name, Version, clusterID,
 		nil, nil, nil, nil, options.FrontDoor || l.core.byPath))
 	if err != nil {
 		return refuse(err)
@@ -263,8 +263,11 @@ func (l *link) open(ctx context.Context, clusterID string) (*conn, *wire.HelloRe
 		}
 		return refuse(fail(ErrUnsupportedVersion, "invalid handshake response"))
 	}
-	// At the path of a socket its owner speaks. Servers of version 1 know no users, and serve everybody.
-	if hello.Version >= 2 && !isPath(l.address) {
+	if err := checkServerVersion(hello.ServerVersion); err != nil {
+		return refuse(err)
+	}
+	// At the path of a socket its owner speaks.
+	if !isPath(l.address) {
 		if c.expiresUs, err = l.prove(ask); err != nil {
 			return refuse(err)
 		}
@@ -343,9 +346,6 @@ func (l *link) cameUp(attempt uint64, c *conn, hello *wire.HelloReply) {
 	l.conn, l.hello, l.failures = c, hello, 0
 	if most := hello.MaxFrameBytes; most > 0 && (l.core.maxFrame == 0 || most < l.core.maxFrame) {
 		l.core.maxFrame = most
-	}
-	if hello.Abilities&abilityControls != 0 {
-		l.core.knowsControls.Store(true)
 	}
 	l.armKeepAlive()
 	l.proveBefore(c.expiresUs)

@@ -105,9 +105,6 @@ func (c *core) encodeOutputs(ctx context.Context, source uint32, outputs []Outpu
 // add appends the batches of one topic, or nothing if it returns an error.
 func (s *outputSet) add(call *keyCall, source uint32, messages []OutMessage) *Error {
 	topic := call.topic
-	if !topic.SupportsKeys {
-		return needsKeys("an acknowledgement with outputs")
-	}
 	builders := map[uint32]*batch.Builder{}
 	for _, m := range messages {
 		partition := source % uint32(len(topic.Partitions))
@@ -121,7 +118,7 @@ func (s *outputSet) add(call *keyCall, source uint32, messages []OutMessage) *Er
 		if builders[partition] == nil {
 			builders[partition] = &batch.Builder{}
 		}
-		if err := call.router.core.addMessage(builders[partition], topic, m); err != nil {
+		if err := addMessage(builders[partition], topic, m); err != nil {
 			return err
 		}
 	}

@@ -92,31 +92,6 @@ func TestOutputsKeepTheirOrderIfTheClientForgetsTheirTopicBetweenThem(t *testing
 	}
 }
 
-func TestAnOlderServerNeverReceivesOutputs(t *testing.T) {
-	source, target := newInputs(t, connect(t, andyx.ClientOptions{}), 1)
-	ctx, output := within(t, patience), andyx.Output{Topic: target}
-	for _, from := range []protocol.Body{protocol.BodyHelloReply, protocol.BodyMetadataReply} {
-		consumer := subscribe(t, connectIntercepted(t, func(kind protocol.Body, body flatbuffers.Table) bool {
-			const kindSlot = 6
-			if hideKeys(from, kind, body); kind == protocol.BodyAnswer && body.GetUint8Slot(kindSlot, 0) == uint8(andyx.AnswerAcknowledge) {
-				t.Error("the server received an acknowledgement")
-			}
-			return true
-		}), andyx.ConsumerOptions{Topic: source})
-		var m andyx.Message
-		must(consumer.Poll(ctx))(t).Next(&m)
-		err := consumer.AcknowledgeWithOutputs(ctx, &m, output)
-		if err == nil {
-			err = consumer.FlushAnswers(ctx)
-			must(consumer.Poll(ctx))(t) // The message is redelivered.
-		}
-		wantError(t, err, andyx.ErrUnsupportedVersion, false)
-		if err := consumer.Close(ctx); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 func TestUnconfirmedOutputsAreBounded(t *testing.T) {
 	source, target := newInputs(t, connect(t, andyx.ClientOptions{}), 20)
 	released := make(chan struct{})

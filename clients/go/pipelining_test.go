@@ -2,7 +2,6 @@ package andyx
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -19,7 +18,7 @@ func newPipelinedConsumer(t *testing.T, options ConsumerOptions) (*Consumer, *ti
 	buffer := &c.impl.buffer
 	buffer.now = func() time.Duration { return *clock }
 	buffer.setLease(testLease)
-	buffer.streamOpened(0, streamRules{pipelined: true, deadLetters: true, ackTimeoutMs: options.AckTimeout.Milliseconds()}, testLease)
+	buffer.streamOpened(0, streamRules{pipelined: true, ackTimeoutMs: options.AckTimeout.Milliseconds()}, testLease)
 	c.deliver(t, 9)
 	return c, clock
 }
@@ -202,16 +201,6 @@ func TestOnlyABusyWorkerGivesBackItsPrefetchedJobs(t *testing.T) {
 	}
 }
 
-func TestDeadLetterFallsBackOnAnOlderServer(t *testing.T) {
-	c := newTestConsumer(t, ConsumerOptions{})
-	c.deliver(t, 0)
-	c.DeadLetter(expectNext(t, c, 0), "invalid")
-	c.impl.buffer.answersConfirmed(0, expectAnswers(t, c, AnswerUnacknowledge, "[{0 0}]"))
-	if err := c.FlushAnswers(context.Background()); !errors.Is(err, ErrUnsupportedVersion) {
-		t.Errorf("FlushAnswers returned %v", err)
-	}
-}
-
 func TestAnUnacknowledgementAfterTheAckTimeoutIsNoSecondFailure(t *testing.T) {
 	c, clock := newPipelinedConsumer(t, ConsumerOptions{AckTimeout: time.Second})
 	first := expectNext(t, c, 0)
@@ -222,20 +211,4 @@ func TestAnUnacknowledgementAfterTheAckTimeoutIsNoSecondFailure(t *testing.T) {
 	if group, some := c.impl.buffer.takeAnswers(0); some {
 		t.Errorf("%+v is sent", group)
 	}
-}
-
-func TestADeadLetterIsNotRepeatedToAnOlderServer(t *testing.T) {
-	c, _ := newPipelinedConsumer(t, ConsumerOptions{})
-	buffer := &c.impl.buffer
-	c.DeadLetter(expectNext(t, c, 0), "invalid")
-	buffer.streamEnded(0, []answerGroup{expectAnswers(t, c, AnswerDeadLetter, "[{0 0}]")}, true)
-	buffer.streamOpened(0, streamRules{}, testLease)
-	if group, some := buffer.takeAnswers(0); some {
-		t.Fatalf("%+v is sent", group)
-	}
-	if err := c.FlushAnswers(context.Background()); !errors.Is(err, ErrUnsupportedVersion) {
-		t.Errorf("FlushAnswers returned %v", err)
-	}
-	c.deliver(t, 0)
-	expectNext(t, c, 0)
 }

@@ -522,7 +522,7 @@ func (p *producerImpl) add(ctx context.Context, m *OutMessage, done func(Deliver
 		p.warnOfTimeUnit(m.DeliverAtUs)
 	}
 	if m.TTL != 0 {
-		if err := p.core.applyTTL(m); err != nil {
+		if err := m.applyTTL(); err != nil {
 			return err
 		}
 	}
@@ -752,7 +752,7 @@ func (p *producerImpl) refreshed(topic *wire.TopicMetadata) {
 		}
 	}
 	p.accumulator.setMaxMessageBytes(int(topic.MaxMessageBytes))
-	p.accumulator.setTopicFeatures(batch.Partitioner(topic.Partitioner), topic.AcceptsNulls)
+	p.accumulator.setPartitioner(batch.Partitioner(topic.Partitioner))
 	p.ignoresIDs.Store(topic.DedupWindowMs == 0)
 	p.obeyFrames()
 	p.grow(len(topic.Partitions))

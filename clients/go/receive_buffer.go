@@ -49,7 +49,6 @@ type handedOut struct {
 type streamRules struct {
 	ackTimeoutMs   int64 // 0: none
 	pipelined      bool  // see pipelining.go
-	deadLetters    bool  // the server supports AnswerDeadLetter
 	maxUnconfirmed int   // 0: the server is too old to specify it
 	takesClaims    bool  // see claims.go
 }
@@ -131,7 +130,7 @@ type receiveBuffer struct {
 	unconfirmed uint64 // answers, by message
 	confirmed   uint64 // or refused
 	late        uint64 // acknowledgements that did not count, and have not been reported yet
-	unreported  *Error // of an answer that the server does not support, or whose outputs it has rejected
+	unreported  *Error // of an answer whose outputs the server has rejected
 	outputBytes int    // of unconfirmed answers; callers wait at maxPendingOutputBytes
 	keyChanges  int    // unconfirmed outputs to topics with a key index
 	failed      *Error
@@ -665,9 +664,6 @@ func (b *receiveBuffer) streamOpened(partition uint32, rules streamRules, leaseU
 	defer b.mutex.Unlock()
 	b.settleNewest(partition)
 	b.slots[partition].streamRules, b.slots[partition].pipeline = rules, pipeline{leaseUntil: leaseUntil}
-	if !rules.deadLetters {
-		b.dropDeadLetters(partition)
-	}
 	if !b.slots[partition].answers.empty() {
 		b.answersDue(partition)
 	}

@@ -33,7 +33,7 @@ func (b *receiveBuffer) answerMessage(given answer, m *Message) {
 		slot.newest.Last++
 		return
 	}
-	kind = b.answer(given, m.Partition, wire.Range{First: m.Offset, Last: m.Offset})
+	b.answer(given, m.Partition, wire.Range{First: m.Offset, Last: m.Offset})
 	b.keepKeyOrder(kind, m.Partition)
 }
 
@@ -50,10 +50,10 @@ func (b *receiveBuffer) answerRanges(given answer, partition uint32, ranges func
 			b.countRefused(kind, r.Count())
 		case !b.slots[partition].postponed.Empty(): // The range can be that of a batch that has ended early.
 			for _, seen := range b.slots[partition].postponed.Others(r) {
-				kind = b.answer(given, partition, seen)
+				b.answer(given, partition, seen)
 			}
 		default:
-			kind = b.answer(given, partition, r)
+			b.answer(given, partition, r)
 		}
 	}
 	if open {
@@ -61,18 +61,14 @@ func (b *receiveBuffer) answerRanges(given answer, partition uint32, ranges func
 	}
 }
 
-// answer records an answer of the application, and returns the kind that is sent for it.
-func (b *receiveBuffer) answer(given answer, partition uint32, r wire.Range) AnswerKind {
+// answer records an answer of the application.
+func (b *receiveBuffer) answer(given answer, partition uint32, r wire.Range) {
 	b.settleNewest(partition)
 	slot := &b.slots[partition]
-	if given.kind == AnswerDeadLetter && !slot.deadLetters {
-		b.reportNoDeadLetters()
-		given = answer{kind: AnswerUnacknowledge}
-	}
 	switch kind := given.kind; {
 	case slot.pipelined:
 		b.answerPipelined(partition, given, r)
-		return kind
+		return
 	// A copy of the message, if there is one, is dropped at once.
 	case kind != AnswerDeadLetter && !kind.retries() && given.outputs == nil && slot.copies.Empty() && slot.lost.Empty():
 		slot.newest, slot.newestKind, slot.newestGiven = r, kind, true
@@ -80,29 +76,6 @@ func (b *receiveBuffer) answer(given answer, partition uint32, r wire.Range) Ans
 		b.settle(partition, given, r)
 	}
 	b.answersDue(partition)
-	return given.kind
-}
-
-func (b *receiveBuffer) reportNoDeadLetters() {
-	b.unreported = needsNewerServer("DeadLetter")
-	b.unreported.Message += "; the message was unacknowledged instead"
-}
-
-// dropDeadLetters removes the dead letters that were left over from the partition's previous stream, for a server
-// that does not support them. That server redelivers their messages.
-func (b *receiveBuffer) dropDeadLetters(partition uint32) {
-	slot := &b.slots[partition]
-	for _, group := range slot.answers.clear() {
-		if group.kind != AnswerDeadLetter {
-			slot.answers.groups = append(slot.answers.groups, group)
-			continue
-		}
-		for _, r := range group.ranges {
-			slot.settled.Remove(r)
-		}
-		b.reportNoDeadLetters()
-		b.done(partition, group)
-	}
 }
 
 func (b *receiveBuffer) settleNewest(partition uint32) {

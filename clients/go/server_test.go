@@ -218,7 +218,6 @@ func newTopic(t testing.TB, client *andyx.Client, partitions uint32) string {
 
 // What a cutter does beside cutting.
 type meddling struct {
-	lacks    uint64        // abilities that are removed from the HelloReply
 	holds    protocol.Body // the first request of this kind, and what follows it, until released; 0: none
 	drops    protocol.Body // requests of this kind, while isDropping is set; 0: none
 	maxFrame uint32        // what the server's hello is made to say; 0: as it is
@@ -282,7 +281,7 @@ func (c *cutter) accept() {
 		}()
 		go func() {
 			defer c.ended.Done()
-			if c.maxFrame != 0 || c.lacks != 0 {
+			if c.maxFrame != 0 {
 				c.passHello(client, server)
 			}
 			if c.damages != nil {
@@ -329,10 +328,7 @@ func (c *cutter) passHello(client, server net.Conn) {
 	var hello protocol.HelloReply
 	if protocol.GetRootAsFrame(frame[4:], 0).Body(&body) {
 		hello.Init(body.Bytes, body.Pos)
-		hello.MutateAbilities(hello.Abilities() &^ c.lacks)
-		if c.maxFrame != 0 {
-			hello.MutateMaxFrameBytes(c.maxFrame)
-		}
+		hello.MutateMaxFrameBytes(c.maxFrame)
 	}
 	_, _ = client.Write(frame)
 }

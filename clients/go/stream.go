@@ -24,8 +24,7 @@ type stream struct {
 	node      uint32 // that the link leads to
 	id        uint32
 
-	isOpen    bool // the server has confirmed it
-	givesBack bool // the server knows AnswerGiveBack
+	isOpen bool // the server has confirmed it
 	streamRules
 	claims       []wire.Claim // of the StreamOpen, until its reply
 	adaptive     bool         // the server adapts the prefetch
@@ -81,16 +80,16 @@ func (s *stream) opened(body any, err *Error, leaseUntil time.Duration) {
 		s.endedByServer(err, err.Code == ErrUnknownPartition, err.Retriable || err.Code == ErrConnectionLost)
 		return
 	}
-	if s.consumer.buffer.worker != nil && !reply.TakesClaims { // An older node has ignored the flag.
-		s.consumer.end(needsWorkers())
+	if s.consumer.buffer.worker != nil && !reply.TakesClaims {
+		s.consumer.end(fail(ErrSubscriptionConflict, "the server did not accept the worker's session").
+			withRemedy("Check that the subscription is a queue, and that it has not reached its limit of consumers."))
 		return
 	}
 	expectedClaims := s.takesClaims
 	s.isOpen = true
-	s.givesBack = reply.GivesBack
 	s.streamRules = streamRules{
 		ackTimeoutMs: orDefault(int64(reply.AckTimeoutMs), s.consumer.options.AckTimeout.Milliseconds()),
-		pipelined:    reply.Pipelined, deadLetters: reply.DeadLetters, maxUnconfirmed: int(reply.MaxUnconfirmedAcks),
+		pipelined:    reply.Pipelined, maxUnconfirmed: int(reply.MaxUnconfirmedAcks),
 		takesClaims: reply.TakesClaims,
 	}
 	s.consumer.buffer.streamOpened(s.partition, s.streamRules, leaseUntil)
@@ -164,7 +163,7 @@ func (s *stream) close(keep bool, unseen []wire.Range) {
 	if ranges := s.consumer.buffer.inHand(s.partition, unseen); len(ranges) <= maxRangesPerAnswer {
 		inHand = wire.Ranges(ranges)
 	}
-	if s.givesBack && !s.pipelined { // there it would also take back the message in hand
+	if s.isOpen && !s.pipelined { // there it would also take back the message in hand
 		s.answerApart(AnswerGiveBack, unseen)
 	}
 	// Streams of other consumers on this connection stay: the server can't tell whose they are.
@@ -269,16 +268,6 @@ func (s *stream) sendAnswers() {
 		if !some {
 			s.grant(s.heldCredit)
 			s.heldCredit = credit{}
-			return
-		}
-		if group.kind == AnswerGiveBack && !s.givesBack {
-			s.consumer.buffer.answersConfirmed(s.partition, group) // the messages come again when the stream ends
-			continue
-		}
-		if group.hasOutputs() && s.link.hello.Abilities&abilityKeys == 0 { // It would acknowledge, and ignore the outputs.
-			err := needsKeys("an acknowledgement with outputs")
-			s.outputsRejected(group, err)
-			s.restart(err)
 			return
 		}
 		if group.hasOutputs() {

@@ -15,9 +15,6 @@ func (c *Client) prepareSubscribe(ctx context.Context, options *ConsumerOptions)
 		if idle < time.Second || idle > maxIdleTime {
 			return fail(ErrBadArgument, "DeleteAfterIdle must be 0, or from 1s to %v", maxIdleTime)
 		}
-		if _, err := nodeWithFilters(ctx, c.core); err != nil {
-			return err
-		}
 	}
 	for began := time.Now(); time.Since(began) < options.WaitForTopic && ctx.Err() == nil; {
 		if _, err := c.Admin().DescribeTopic(ctx, options.Topic); !errors.Is(err, ErrUnknownTopic) {

@@ -1,7 +1,6 @@
 package andyx
 
 import (
-	"context"
 	"math"
 	"slices"
 	"time"
@@ -120,7 +119,7 @@ func (d DeliverySettings) field(where, key *string, deadLetterExpired *bool) (an
 }
 
 func deliverySettings(in *protocol.DeliverySettings) DeliverySettings {
-	if in == nil { // a server before 0.3.0
+	if in == nil {
 		return DeliverySettings{}
 	}
 	span := func(ms int64) time.Duration { return time.Duration(max(ms, 0)) * time.Millisecond }
@@ -164,71 +163,4 @@ func typeOf(wireKind uint8, queue bool) SubscriptionType {
 		return SubscriptionUnique
 	}
 	return SubscriptionType(wireKind)
-}
-
-// ---- Servers before 0.3.0 ----
-
-const abilityQueues = 1 << 6 // in HelloReply.Abilities
-
-func needsNewerServer(feature string) *Error {
-	return fail(ErrUnsupportedVersion, "%s requires a server of version 0.3.0 or later", feature).withRemedy("Upgrade all nodes of the cluster.")
-}
-
-// nodeWithQueues returns a node that supports queues, delivery settings and dead-letter actions. An older node would
-// ignore the new fields of a request, or close the connection.
-func nodeWithQueues(ctx context.Context, c *core, feature string) (uint32, error) {
-	return nodeWith(ctx, c, abilityQueues, needsNewerServer(feature))
-}
-
-// nodeWithFilters returns a node that supports filtered and temporary subscriptions.
-func nodeWithFilters(ctx context.Context, c *core) (uint32, error) {
-	const abilityFilters = 1 << 9
-	tooOld := fail(ErrUnsupportedVersion, "a filtered or temporary subscription requires a server of version 0.4.0 or later")
-	return nodeWith(ctx, c, abilityFilters, tooOld.withRemedy("Upgrade all nodes of the cluster."))
-}
-
-// nodeWithAckLimits returns a node that supports DeliverySettings.MaxUnconfirmedAcks.
-func nodeWithAckLimits(ctx context.Context, c *core) (uint32, error) {
-	const abilityAckLimits = 1 << 11
-	tooOld := fail(ErrUnsupportedVersion, "a subscription's MaxUnconfirmedAcks requires a server of version 0.5.0 or later")
-	return nodeWith(ctx, c, abilityAckLimits, tooOld.withRemedy("Upgrade all nodes of the cluster."))
-}
-
-func nodeWith(ctx context.Context, c *core, ability uint64, tooOld *Error) (uint32, error) {
-	return await(ctx, c, func(done func(uint32, *Error)) {
-		c.cluster.callFrom(wantedBy(ctx), 0, wire.Ask(protocol.BodyPing), again, 0, func(from *link, _ any, err *Error) {
-			switch {
-			case err != nil:
-				done(0, err)
-			case from.hello.Abilities&ability == 0:
-				done(0, tooOld)
-			default:
-				done(from.node(), nil)
-			}
-		}, nil)
-	})
-}
-
-func askNode[T any](ctx context.Context, c *core, node uint32, repeat repeat, request wire.Request, read readBody[T]) (value T, err error) {
-	body, err := await(ctx, c, func(done func(any, *Error)) { c.cluster.call(wantedBy(ctx), node, request, repeat, 0, done) })
-	if err != nil {
-		return value, err
-	}
-	return readReply(body, read)
-}
-
-// askForSubscription sends a request that older servers do not support, and returns the subscription.
-func (a *Admin) askForSubscription(ctx context.Context, feature string, delivery DeliverySettings, filtered, deadLetterExpired bool, repeat repeat, request wire.Request) (*SubscriptionInfo, error) {
-	node, err := nodeWithQueues(ctx, a.core, feature)
-	if delivery.MaxRate > 0 || delivery.MaxAge > 0 || deadLetterExpired {
-		node, err = nodeWith(ctx, a.core, abilityControls, needsControls("a rate limit or expiry"))
-	} else if delivery.MaxUnconfirmedAcks > 0 {
-		node, err = nodeWithAckLimits(ctx, a.core)
-	} else if filtered || delivery.DeleteAfterIdle > 0 {
-		node, err = nodeWithFilters(ctx, a.core)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return onlyEntry(askNode(ctx, a.core, node, repeat, request, readSubscriptions))
 }

@@ -9,7 +9,6 @@ import (
 )
 
 const (
-	abilityWorkers     = 1 << 16 // in HelloReply.Abilities
 	maxWorkConcurrency = 10_000
 	cancelledWait      = 3 * time.Second         // for handlers to return after Work has cancelled them
 	closeWait          = 3900 * time.Millisecond // from the shutdown timeout to the end of the flush, so that Work returns within 4 s
@@ -67,7 +66,7 @@ func (o *WorkOptions) complete() *Error {
 // the shutdown timeout, Work returns ErrTimedOut.
 //
 // Work fails if it cannot continue; see Consumer.Poll for these errors. It returns ErrSubscriptionConflict if the
-// subscription is not a queue, and ErrUnsupportedVersion if the servers are older than 0.7.0.
+// subscription is not a queue.
 func (c *Client) Work(ctx context.Context, options WorkOptions, handler func(context.Context, *Job) error) error {
 	if err := options.complete(); err != nil {
 		return err
@@ -84,11 +83,6 @@ func (c *Client) Work(ctx context.Context, options WorkOptions, handler func(con
 	}
 	w.dispatch(ctx)
 	return w.shutDown()
-}
-
-func needsWorkers() *Error {
-	return fail(ErrUnsupportedVersion, "Work requires servers of version 0.7.0 or later, and feature level 5").
-		withRemedy("Upgrade all nodes of the cluster, and check its feature level with andyx-cli cluster status.")
 }
 
 // worker is the state of one call of Work. The caller's goroutine starts the handlers, and the client's loop extends

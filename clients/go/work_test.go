@@ -129,15 +129,6 @@ func TestAPanicOrGoexitFailsOnlyItsJob(t *testing.T) {
 	}
 }
 
-func TestWorkRequiresAServerThatKnowsWorkers(t *testing.T) {
-	topic := newTopic(t, connect(t, andyx.ClientOptions{}), 1)
-	proxy := newMeddler(t, shared.address, meddling{lacks: 1 << 16}, func() int64 { return -1 })
-	client := connect(t, andyx.ClientOptions{Servers: []string{proxy.address()}, FrontDoor: true})
-	if err := client.Work(within(t, patience), andyx.WorkOptions{Topic: topic, Subscription: "s"}, sendEmail); !errors.Is(err, andyx.ErrUnsupportedVersion) {
-		t.Error(err)
-	}
-}
-
 func TestAJobCannotBeAcknowledgedOnTheConsumerOfAnotherTopic(t *testing.T) {
 	client, log := connectWithLog(t)
 	ctx := within(t, patience)

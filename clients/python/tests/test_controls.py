@@ -1,6 +1,5 @@
-"""TTLs, and what the controls of a subscription do with invalid arguments and older servers."""
+"""TTLs, and what the controls of a subscription do with invalid arguments."""
 
-import dataclasses
 import datetime
 import itertools
 import time
@@ -10,8 +9,6 @@ from conftest import connect, coroutine
 
 import andyx
 from andyx import blocking
-from andyx.connection import Hello
-from andyx.frames import Reply
 
 HOUR = datetime.timedelta(hours=1)
 HOUR_MS = 3_600_000
@@ -52,33 +49,6 @@ async def test_invalid_controls_are_rejected(server, topic):
             with pytest.raises(andyx.Error) as raised:
                 await call
             assert raised.value.code == "bad_argument"
-
-
-@coroutine
-async def test_controls_are_not_sent_to_an_older_server(server, topic, monkeypatch):
-    read = Reply.read
-
-    def read_as_older(reply, kind):
-        value = read(reply, kind)
-        if kind is Hello:
-            return dataclasses.replace(value, abilities=value.abilities & ~(1 << 11))
-        return value
-
-    monkeypatch.setattr(Reply, "read", read_as_older)
-    async with connect(server) as client, client.producer(topic) as producer:
-        admin = client.admin
-        for call in (
-            producer.send(b"", ttl_ms=HOUR),
-            admin.pause_subscription(topic, "s"),
-            admin.resume_subscription(topic, "s"),
-            admin.cancel_message(topic, 0, 0),
-            admin.create_subscription(topic, "s", max_rate=1),
-            admin.create_subscription(topic, "s", dead_letter_expired=True),
-            admin.alter_subscription(topic, "s", max_age_ms=HOUR),
-        ):
-            with pytest.raises(andyx.Error) as raised:
-                await call
-            assert raised.value.code == "unsupported_version"
 
 
 @coroutine

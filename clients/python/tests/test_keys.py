@@ -1,8 +1,7 @@
-"""Keys and outputs: older servers, lost attempts, recreated topics, and the blocking API."""
+"""Keys and outputs: lost attempts, recreated topics, and the blocking API."""
 
 import asyncio
 import concurrent.futures
-from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -13,7 +12,6 @@ from andyx import blocking, cluster
 from andyx.connection import Address, Connection, OnReply
 from andyx.errors import error
 from andyx.frames import Reply
-from andyx.key_router import ABILITY_KEYS
 
 
 async def create_indexed(client: andyx.Client, topic: str) -> andyx.Keys:
@@ -36,7 +34,6 @@ class Network:
     def __init__(self) -> None:
         self.requests: list[Reply] = []
         self.loses_request = self.loses_response = self.withholds = ""
-        self.is_old: Callable[[], bool] = lambda: False
 
     def count(self, body: str) -> int:
         return sum(one.body == body for one in self.requests)
@@ -44,7 +41,7 @@ class Network:
 
 @pytest.fixture
 def network(monkeypatch: pytest.MonkeyPatch) -> Network:
-    made, submit, greet = Network(), Connection.submit, Connection.greet
+    made, submit = Network(), Connection.submit
 
     def intercept(self: Connection, number: int, frame: bytes, on_reply: OnReply) -> None:
         request = Reply(frame[4:])
@@ -65,74 +62,8 @@ def network(monkeypatch: pytest.MonkeyPatch) -> Network:
         else:
             submit(self, number, frame, on_reply)
 
-    async def hide_ability(self: Connection) -> None:
-        await greet(self)
-        if made.is_old():
-            self.hello.abilities &= ~ABILITY_KEYS
-
     monkeypatch.setattr(Connection, "submit", intercept)
-    monkeypatch.setattr(Connection, "greet", hide_ability)
     return made
-
-
-@pytest.fixture(params=["node", "cluster"])
-def older(request: Any, network: Network, monkeypatch: pytest.MonkeyPatch) -> Network:
-    """Hides either the node's ability or the cluster's support."""
-    topic_of = cluster._topic_of
-
-    def without_support(table: Any) -> cluster.TopicMetadata:
-        found = topic_of(table)
-        found.supports_keys = False
-        return found
-
-    if request.param == "node":
-        network.is_old = lambda: True
-    else:
-        monkeypatch.setattr(cluster, "_topic_of", without_support)
-    return network
-
-
-@coroutine
-async def test_an_older_server_never_receives_a_condition(
-    server: Server, topic: str, older: Network
-) -> None:
-    async with connect(server) as client:
-        keys = await create_indexed(client, topic)
-        for call in (
-            keys.get("k"),
-            keys.put("k", b"", if_absent=True),
-            keys.write([andyx.OutMessage(b"")], partition=0, if_end=0),
-        ):
-            with pytest.raises(andyx.Error, match="unsupported_version"):
-                await call
-        assert older.count("Produce") == older.count("KeyRead") == 0
-
-
-@coroutine
-async def test_an_older_server_never_receives_outputs(
-    server: Server, topic: str, older: Network
-) -> None:
-    async with connect(server) as client:
-        await client.keys(topic).put("k", b"")
-        async with client.subscribe(topic, "s", start="earliest") as consumer:
-            message = await anext(consumer)
-            with pytest.raises(andyx.Error, match="unsupported_version"):
-                output = andyx.Output(topic, andyx.OutMessage(b""))
-                await consumer.acknowledge_with_outputs(message, [output])
-                await consumer.flush_answers()
-        assert older.count("Answer") == 0
-
-
-@coroutine
-async def test_a_retry_checks_the_ability_of_its_new_connection(
-    server: Server, topic: str, network: Network
-) -> None:
-    async with connect(server) as client:
-        keys = await create_indexed(client, topic)
-        network.loses_request, network.is_old = "Produce", lambda: True
-        with pytest.raises(andyx.MaybeStored, match="unsupported_version"):
-            await keys.put("k", b"", if_absent=True)
-        assert network.count("Produce") == 1
 
 
 @coroutine

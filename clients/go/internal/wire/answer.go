@@ -23,13 +23,13 @@ type Frame struct {
 type (
 	HelloReply struct {
 		Version         uint16
+		ServerVersion   string
 		ClusterID       string
 		NodeID          uint32
 		MaxFrameBytes   uint32
 		MaxMessageBytes uint32
 		IdleTimeoutMs   uint32
 		FrontDoor       bool
-		Abilities       uint64
 	}
 	Pong struct {
 		SlowedMs uint32
@@ -108,8 +108,6 @@ type (
 		MaxMessageBytes uint32
 		DedupWindowMs   int64 // 0: message ids are ignored; -1: unknown
 		Partitioner     uint8
-		AcceptsNulls    bool
-		SupportsKeys    bool
 		KeyIndex        bool
 	}
 	MetadataReply struct {
@@ -125,7 +123,6 @@ type (
 		AttachEpoch      uint64
 		Partitions       Assignment
 		SessionTimeoutMs uint32
-		Described        bool // the following fields are set
 		Type             uint8
 		Mode             uint8
 		KeyOrdered       bool
@@ -133,10 +130,8 @@ type (
 		NoRecreate       bool
 	}
 	StreamOpenReply struct {
-		GivesBack          bool
 		Pipelined          bool
 		AckTimeoutMs       uint32
-		DeadLetters        bool
 		MaxUnconfirmedAcks uint32
 		TakesClaims        bool
 		LostClaims         []Range
@@ -244,7 +239,7 @@ func body(kind protocol.Body, t flatbuffers.Table) any {
 	case protocol.BodyHelloReply:
 		var in protocol.HelloReply
 		in.Init(t.Bytes, t.Pos)
-		return &HelloReply{in.Version(), string(in.ClusterId()), in.NodeId(), in.MaxFrameBytes(), in.MaxMessageBytes(), in.IdleTimeoutMs(), in.FrontDoor(), in.Abilities()}
+		return &HelloReply{in.Version(), string(in.ServerVersion()), string(in.ClusterId()), in.NodeId(), in.MaxFrameBytes(), in.MaxMessageBytes(), in.IdleTimeoutMs(), in.FrontDoor()}
 	case protocol.BodyPong:
 		var in protocol.Pong
 		in.Init(t.Bytes, t.Pos)
@@ -290,13 +285,13 @@ func body(kind protocol.Body, t flatbuffers.Table) any {
 		in.Init(t.Bytes, t.Pos)
 		return &SubscribeReply{
 			in.TopicId(), in.SubscriptionId(), in.AttachEpoch(), assignment(&in), in.SessionTimeoutMs(),
-			in.Described(), uint8(in.Type()), uint8(in.Mode()), in.KeyOrdered(), in.Queue(), in.NoRecreate(),
+			uint8(in.Type()), uint8(in.Mode()), in.KeyOrdered(), in.Queue(), in.NoRecreate(),
 		}
 	case protocol.BodyStreamOpenReply:
 		var in protocol.StreamOpenReply
 		in.Init(t.Bytes, t.Pos)
 		return &StreamOpenReply{
-			in.GivesBack(), in.Pipelined(), in.AckTimeoutMs(), in.DeadLetters(), in.MaxUnconfirmedAcks(), in.TakesClaims(),
+			in.Pipelined(), in.AckTimeoutMs(), in.MaxUnconfirmedAcks(), in.TakesClaims(),
 			ranges(in.LostClaimsLength(), in.LostClaims), ranges(in.FinishedClaimsLength(), in.FinishedClaims),
 			ranges(in.InvalidClaimsLength(), in.InvalidClaims),
 		}
@@ -353,7 +348,7 @@ func metadataReply(in *protocol.MetadataReply) *MetadataReply {
 	var topic protocol.TopicMetadata
 	for i := 0; i < min(in.TopicsLength(), maxTopicsAsked) && in.Topics(&topic, i); i++ {
 		one := TopicMetadata{Error: errorReply(topic.Error(nil)), MaxMessageBytes: topic.MaxMessageBytes(), DedupWindowMs: topic.DedupWindowMs(),
-			Partitioner: uint8(topic.Partitioner()), AcceptsNulls: topic.AcceptsNulls(), SupportsKeys: topic.SupportsKeys(), KeyIndex: topic.KeyIndex()}
+			Partitioner: uint8(topic.Partitioner()), KeyIndex: topic.KeyIndex()}
 		if info := topic.Topic(nil); info != nil && info.PartitionsLength() <= MaxPartitions {
 			one.TopicID = info.TopicId()
 			one.Partitions = make([]PartitionMain, info.PartitionsLength())

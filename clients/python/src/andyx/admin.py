@@ -34,10 +34,6 @@ from .subscription_settings import (
     MAX_SPAN_MS,
     Span,
     delivery_table,
-    node_with_ack_limits,
-    node_with_controls,
-    node_with_filters,
-    node_with_queues,
     type_fields,
 )
 from .topics import topic_path
@@ -148,10 +144,7 @@ class Admin(_Asking):
             "main_only": main_only,
             "compacted": compacted,
         }
-        node = await node_with_queues(self._cluster, "a compacted topic") if compacted else 0
-        return _topic_in(
-            await self._ask("TopicCreate", fields, "TopicReply", repeat=False, node=node)
-        )
+        return _topic_in(await self._ask("TopicCreate", fields, "TopicReply", repeat=False))
 
     async def alter_topic(
         self, topic: str, partitions: int = 0, *, replication_factor: int = 0
@@ -218,8 +211,7 @@ class Admin(_Asking):
             "partition": checks.whole("partition", partition, 0, 2**32 - 1),
             "offset": checks.whole("offset", offset, 0, 2**64 - 1),
         }
-        node = await node_with_controls(self._cluster, "cancel_message()")
-        await self._ask("TopicCancel", fields, "Done", node=node)
+        await self._ask("TopicCancel", fields, "Done")
 
     # ---- Subscriptions ----
 
@@ -297,19 +289,8 @@ class Admin(_Asking):
             "key_ordered": key_ordered,
             "delivery": delivery,
         }
-        node = 0
-        if max_rate or max_age_ms or dead_letter_expired:
-            node = await node_with_controls(self._cluster, "a rate limit or expiry")
-        elif max_unconfirmed_acks:
-            node = await node_with_ack_limits(self._cluster)
-        elif where or key or delete_after_idle_ms:
-            node = await node_with_filters(self._cluster)
-        elif kind is SubscriptionType.QUEUE or delivery is not None:
-            node = await node_with_queues(self._cluster, "a queue or a delivery setting")
         return _subscription_in(
-            await self._ask(
-                "SubscriptionCreate", fields, "SubscriptionReply", repeat=False, node=node
-            )
+            await self._ask("SubscriptionCreate", fields, "SubscriptionReply", repeat=False)
         )
 
     async def alter_subscription(
@@ -361,17 +342,7 @@ class Admin(_Asking):
             fields |= {"set_type": True, **type_fields(SubscriptionType.of(type), None)}
         if mode is not None:
             fields |= {"set_mode": True, "mode": SubscriptionMode.of(mode)}
-        if max_rate or max_age_ms or dead_letter_expired:
-            node = await node_with_controls(self._cluster, "a rate limit or expiry")
-        elif max_unconfirmed_acks:
-            node = await node_with_ack_limits(self._cluster)
-        elif where or key or delete_after_idle_ms:
-            node = await node_with_filters(self._cluster)
-        else:
-            node = await node_with_queues(self._cluster, "alter_subscription()")
-        return _subscription_in(
-            await self._ask("SubscriptionAlter", fields, "SubscriptionReply", node=node)
-        )
+        return _subscription_in(await self._ask("SubscriptionAlter", fields, "SubscriptionReply"))
 
     async def pause_subscription(
         self, topic: str, name: str, duration_ms: Span = 0
@@ -391,10 +362,7 @@ class Admin(_Asking):
         self, topic: str, name: str, change: int, pause_ms: int
     ) -> SubscriptionInfo:
         fields = {"topic": topic_path(topic), "name": name, "pause": change, "pause_ms": pause_ms}
-        node = await node_with_controls(self._cluster, "pausing or resuming a subscription")
-        return _subscription_in(
-            await self._ask("SubscriptionAlter", fields, "SubscriptionReply", node=node)
-        )
+        return _subscription_in(await self._ask("SubscriptionAlter", fields, "SubscriptionReply"))
 
     async def delete_subscription(self, topic: str, name: str) -> None:
         """Deletes a subscription and disconnects its consumers."""
@@ -642,7 +610,7 @@ def _subscription_in(reply: Reply) -> SubscriptionInfo:
 def _subscription(table: Any) -> SubscriptionInfo:
     info = read(SubscriptionInfo, table)
     delivery = table.Delivery()
-    if delivery is None:  # a server before 0.3.0
+    if delivery is None:
         return info
     return dataclasses.replace(
         info,

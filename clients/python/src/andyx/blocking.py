@@ -334,8 +334,6 @@ class Producer(_Face[producers.Producer]):
         if key is not None or headers or time_us or deliver_at_us or message_id or is_null:
             # What is wrong is said here, not to the client's thread.
             extras = producers.extras_of(key, headers, time_us, deliver_at_us, message_id, is_null)
-            if extras.has_nulls:
-                self._inner.check_nulls()
             self._inner.check_size(len(payload) + extras.size_bytes())
         else:
             self._inner.check_size(len(payload))

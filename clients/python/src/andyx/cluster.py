@@ -36,8 +36,6 @@ class ClusterOptions:
     backoff_max_ms: int
     has_jwt_file: bool = False
     was_connected: bool = False
-    abilities: int = 0
-    """The bits of HelloReply.abilities that any node has announced."""
 
 
 class PartitionMain(NamedTuple):
@@ -56,8 +54,6 @@ class TopicMetadata:
     partitions: list[PartitionMain]
     max_message_bytes: int
     partitioner: int = 0
-    accepts_nulls: bool = False
-    supports_keys: bool = False
     key_index: bool = False
 
 
@@ -135,7 +131,6 @@ class Link:
             raise
         self._failures = 0
         self.failure = None
-        options.abilities |= self._connection.hello.abilities
         return self._connection
 
     def warn_of_other_cluster(self, reason: Error | None) -> None:
@@ -653,7 +648,5 @@ def _topic_of(topic: Any) -> TopicMetadata:
         partitions,
         topic.MaxMessageBytes(),
         topic.Partitioner(),
-        topic.AcceptsNulls(),
-        topic.SupportsKeys(),
         topic.KeyIndex(),
     )

@@ -9,6 +9,7 @@ import asyncio
 import dataclasses
 import ipaddress
 import logging
+import re
 import ssl
 import struct
 import time
@@ -23,6 +24,8 @@ from .frames import Reply
 from .tasks import call_back, start_attempt, within
 from .version import __version__
 
+_PROTOCOL_VERSION = 3
+_OLDEST_SERVER = "0.7.0"
 # Under the server's bounds for a connection, at which it stops reading: pings have to pass.
 _MOST_IN_FLIGHT = 1_024 - 64
 _MOST_IN_FLIGHT_BYTES = 12 * 1024 * 1024
@@ -66,18 +69,23 @@ class ConnectionOptions:
     on_slowed: Callable[[Slowed], object] | None
 
 
+def _major_and_minor(version: str) -> tuple[int, ...]:
+    found = re.match(r"(\d+)\.(\d+)", version)
+    return tuple(map(int, found.groups())) if found else (0, 0)
+
+
 @dataclasses.dataclass
 class Hello:
     """What the node said of itself."""
 
     version: int
+    server_version: str
     cluster_id: str
     node_id: int
     max_frame_bytes: int
     max_message_bytes: int
     idle_timeout_ms: int
     front_door: bool
-    abilities: int = 0
 
 
 class StreamSink(Protocol):
@@ -438,10 +446,10 @@ class Connection(asyncio.Protocol):
             raise self._reason
         options = self.options
         self.up = True
-        self.hello = Hello(1, "", 0, 4096, 0, 60_000, False)
+        self.hello = Hello(_PROTOCOL_VERSION, "", "", 0, 4096, 0, 60_000, False)
         fields = {
-            "min_version": 1,
-            "max_version": 3,
+            "min_version": _PROTOCOL_VERSION,
+            "max_version": _PROTOCOL_VERSION,
             "client_name": options.name,
             "client_version": __version__,
             "cluster_id": options.cluster_id,
@@ -451,6 +459,13 @@ class Connection(asyncio.Protocol):
         if reply.body != "HelloReply":
             raise error("unsupported_version", f"{self.address}: invalid handshake response")
         self.hello = reply.read(Hello)
+        if _major_and_minor(self.hello.server_version) < _major_and_minor(_OLDEST_SERVER):
+            raise error(
+                "unsupported_version",
+                f"{self.address}: the server has version '{self.hello.server_version}', but this "
+                f"client requires version {_OLDEST_SERVER} or later",
+                remedy=f"Upgrade the server to version {_OLDEST_SERVER} or later.",
+            )
         if options.cluster_id and self.hello.cluster_id != options.cluster_id:
             raise error(
                 "wrong_cluster",
@@ -458,8 +473,7 @@ class Connection(asyncio.Protocol):
                 f"expects {options.cluster_id}",
             )
         if options.credentials is not None and not self.address.is_path:
-            if self.hello.version >= 2:
-                await self._prove(options.credentials())
+            await self._prove(options.credentials())
         self._greeted = True
         self._look_soon()
 

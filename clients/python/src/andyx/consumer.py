@@ -29,9 +29,6 @@ from .subscription_settings import (
     MAX_IDLE_MS,
     MOST_ACK_TIMEOUT_MS,
     MOST_DELAY_MS,
-    needs_newer_server,
-    node_with_filters,
-    node_with_queues,
     type_fields,
 )
 from .subscription_settings import Span as Span
@@ -589,8 +586,7 @@ class Consumer:
     def dead_letter(self, messages: Message | Iterable[Message], reason: str = "") -> None:
         """Moves messages to the dead-letter topic without further retries.
 
-        The first 512 bytes of ``reason`` are stored with them. If the server is older than 0.3.0,
-        they are unacknowledged instead, and `flush_answers` raises ``unsupported_version``.
+        The first 512 bytes of ``reason`` are stored with them.
         """
         self._answer(AnswerKind.DEAD_LETTER, messages, 0, reason_of(reason))
 
@@ -688,19 +684,12 @@ class Consumer:
             if inbox.covers_current(ranges):
                 inbox.deadline = time.monotonic() + inbox.ack_timeout_ms / 1000
             return
-        if kind is AnswerKind.DEAD_LETTER and not inbox.dead_letters:
-            self._report_no_dead_letters()
-            kind, reason = AnswerKind.UNACKNOWLEDGE, ""
         inbox.answer(kind, ranges, delay_ms, reason)
         self._offer(inbox)
         if kind in RETRY_KINDS and self._key_ordered:
             self._paused.add(inbox)
             self._unpause()  # if the answer came too late, there is nothing to wait for
         self.work_due(inbox)
-
-    def _report_no_dead_letters(self) -> None:
-        self._unreported = needs_newer_server("dead_letter()")
-        self._unreported.message += "; the message was unacknowledged instead"
 
     def _unpause(self) -> None:
         """Hands out messages again from the partitions whose unacknowledgements have settled."""
@@ -977,10 +966,6 @@ class Consumer:
 
     async def open(self) -> None:
         """For internal use. Attaches to the subscription and opens the assigned partitions."""
-        if self._options.type is SubscriptionType.QUEUE:
-            await node_with_queues(self._cluster, 'type="queue"')
-        if self._options.delete_after_idle_ms:
-            await node_with_filters(self._cluster)
         await self._wait_for_topic()
         self._creates_at_latest = await self._would_create_at_latest()
         self._attach()
@@ -1216,16 +1201,11 @@ class Consumer:
         if reply.body != "SubscribeReply":
             self._stop(error("internal", f"unexpected response to Subscribe: {reply.body}"))
             return
-        if self._options.type is SubscriptionType.QUEUE and not table.Queue():
-            self._subscribed_late(reply, connection)  # a proxy has forwarded to an older node
-            self._stop(needs_newer_server('type="queue"'))
-            return
         if table.NoRecreate():
             self._options.create = False
-        if table.Described():
-            kind = SubscriptionType.QUEUE if table.Queue() else SubscriptionType(table.Type())
-            self._adopt(kind, table.KeyOrdered())
-            self._mode = SubscriptionMode(table.Mode())
+        kind = SubscriptionType.QUEUE if table.Queue() else SubscriptionType(table.Type())
+        self._adopt(kind, table.KeyOrdered())
+        self._mode = SubscriptionMode(table.Mode())
         if table.TopicId() != self._topic_id:  # it was made anew
             self._routes = [PartitionRoute() for _ in self._routes]
         self._topic_id = table.TopicId()
@@ -1505,9 +1485,6 @@ class Consumer:
             and self._mode is SubscriptionMode.RESILIENT
             and self._type not in _SHARED_TYPES
         )
-        if not inbox.dead_letters and inbox.drop_dead_letters():
-            self._report_no_dead_letters()
-            self.answers_settled()
         self._watch_ack_timeout(inbox)
         if self._creates_at_latest and self._streams[partition].floor:
             self._creates_at_latest = False

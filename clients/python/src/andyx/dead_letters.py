@@ -14,7 +14,6 @@ from .cluster import Cluster
 from .errors import Error, counted, error
 from .frames import RANGE
 from .offsets import OffsetSet, Range, count_of, join
-from .subscription_settings import node_with_queues
 from .topics import topic_path
 from .values import Message
 
@@ -56,7 +55,7 @@ class DeadLetters:
 
     A dead letter is pending until it is redriven or discarded. The methods select the pending ones
     that match all their arguments: ``ids``, the ``subscription`` in which they failed, and at most
-    ``count``. They require servers of version 0.3.0 or later.
+    ``count``.
     """
 
     def __init__(self, cluster: Cluster, topic: str) -> None:
@@ -158,7 +157,6 @@ class DeadLetters:
         left = checks.MOST_TIME_US
         if count is not None:
             left = checks.whole("count", count, 0, left)
-        node = await node_with_queues(self._cluster, "dead_letters()")
         async for partition, (first, last) in self._select(ids):
             while left > 0 and first <= last:
                 fields = {
@@ -172,7 +170,7 @@ class DeadLetters:
                     "limit": min(left, _MAX_PER_REQUEST),
                 }
                 reply = await self._cluster.call(
-                    "DeadLetterResolve", fields, node=node, repeat=action == _LIST
+                    "DeadLetterResolve", fields, repeat=action == _LIST
                 )
                 if reply.body != "DeadLetterReply":
                     raise error(

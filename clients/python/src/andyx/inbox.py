@@ -279,7 +279,6 @@ class Inbox:
 
         # The rules of the most recent stream.
         self.ack_timeout_ms = 0
-        self.dead_letters = False  # the server supports that answer
         self.pipelined = False  # see "Pipelined streams" in docs/protocol.md
         self.max_unconfirmed = 0  # a pipelined stream pauses at this many unconfirmed answers
         self.lockstep = False  # each message waits until the previous answer is confirmed
@@ -894,18 +893,6 @@ class Inbox:
         """Whether the application has answered all that it got."""
         self.note()
         return not self.in_hand and not self.answers
-
-    def drop_dead_letters(self) -> bool:
-        """Removes the unsent dead letters, and returns whether there were any.
-
-        A server that does not support them redelivers their messages.
-        """
-        dropped = [one for one in self.answers if one.kind is AnswerKind.DEAD_LETTER]
-        for answers in dropped:
-            self.answers.remove(answers)
-            self._forget_answered(answers)
-            self._settle(answers.kind, answers.given)
-        return bool(dropped)
 
     def stream_opened(self) -> None:
         """What is answered and not confirmed may come once more."""

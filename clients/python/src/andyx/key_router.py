@@ -18,21 +18,9 @@ from .routes import PartitionRoute
 from .tasks import within
 from .topics import topic_path
 
-ABILITY_KEYS = 1 << 12  # in HelloReply.abilities: KeyRead, conditions and outputs
-
 _MAX_ROUTERS = 1024
 _REFRESH_SECONDS = 1.0
-_OUTDATED = ("bad_argument", "message_too_large", "unknown_partition", "unsupported_version")
-
-
-def needs_keys(feature: str) -> Error:
-    """Returns the error for a cluster or a node that does not support keys."""
-    return error(
-        "unsupported_version",
-        f"using {feature} requires servers of version 0.5.0 or later, and feature level 3",
-        remedy="Upgrade all nodes of the cluster, and check its feature level with "
-        "andyx-cli cluster status.",
-    )
+_OUTDATED = ("bad_argument", "message_too_large", "unknown_partition")
 
 
 def partition_of_key(topic: TopicMetadata, key: bytes) -> int:
@@ -197,10 +185,6 @@ class KeyCall:
     def _send(
         self, connection: Connection, body: str, fields: dict[str, Any]
     ) -> asyncio.Future[Reply]:
-        # An older node would ignore the conditions and write unconditionally.
-        if body == "KeyRead" or "conditions" in fields or "if_end_plus1" in fields:
-            if not connection.hello.abilities & ABILITY_KEYS or not self.topic.supports_keys:
-                raise needs_keys("key lookups or conditions")
         if not connection.is_half_empty:  # Watches must not fill the connection's window.
             fields.pop("max_wait_ms", None)
         correlation_id = connection.new_id()

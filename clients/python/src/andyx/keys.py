@@ -39,8 +39,7 @@ class KeyEntry:
     """A topic that is deleted and created again gets another id."""
     history: int = dataclasses.field(default=0, compare=False)
     """Distinguishes messages that had the same offset before and after a restore or an unclean
-    election, or in two topics of one name. It is 0 for an absent key, in `Keys.history`, and with
-    servers before 0.6.0.
+    election, or in two topics of one name. It is 0 for an absent key, and in `Keys.history`.
     """
 
     @property

@@ -11,7 +11,6 @@ from .delays import delivery_time, warn_of_wrong_unit
 from .errors import error
 from .expiry import with_expiry
 from .producer import _pairs_of, _too_large, bytes_of, extras_of
-from .subscription_settings import ABILITY_CONTROLS, needs_newer_server
 from .values import NULL, OutMessage
 
 
@@ -32,14 +31,10 @@ def encode_messages(
         headers, payload = one.headers, bytes_of("payload", one.payload)
         due = delivery_time(one.deliver_at_us)
         if one.ttl_ms:
-            if not cluster.options.abilities & ABILITY_CONTROLS:
-                raise needs_newer_server("a TTL", "0.5.0")
             headers = with_expiry(_pairs_of(headers or ()), one.ttl_ms, due)
         extra = extras_of(one.key, headers, one.time_us, due, one.message_id, payload is NULL)
         if not cluster.warned_of_time_unit:
             cluster.warned_of_time_unit = warn_of_wrong_unit(extra.deliver_at_us)
-        if extra.has_nulls and not topic.accepts_nulls:
-            raise needs_newer_server("a null payload or header value")
         if 0 < topic.max_message_bytes < (size := len(payload) + extra.size_bytes()):
             raise _too_large(size, topic.max_message_bytes)
         payloads.append(payload)

@@ -9,7 +9,7 @@ from . import batch
 from .cluster import Cluster
 from .errors import error
 from .frames import Table
-from .key_router import KeyCall, needs_keys, partition_of_key, router_of
+from .key_router import KeyCall, partition_of_key, router_of
 from .out_messages import checked_partition, encode_messages
 from .producer import bytes_of
 from .values import OutMessage
@@ -71,8 +71,6 @@ async def _encode_for_topic(call: KeyCall, source: int, messages: list[OutMessag
 
     async def attempt() -> list[Table]:
         topic = call.topic
-        if not topic.supports_keys:
-            raise needs_keys("outputs")
         groups: dict[int, list[OutMessage]] = {}
         for one in messages:
             partition = source % len(topic.partitions)

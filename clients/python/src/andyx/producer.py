@@ -27,7 +27,7 @@ from .partitioner import KAFKA_HASHES
 from .routes import PartitionTurns
 from .send_window import SHORTEST_AIM_SECONDS, SMALLEST_COUNTED_BYTES, SendWindow
 from .sender import MOST_IN_FLIGHT, Identity, PartitionSender
-from .subscription_settings import ABILITY_CONTROLS, Span, needs_newer_server
+from .subscription_settings import Span
 from .tasks import Tasks, call_back
 from .topics import topic_path
 from .values import (
@@ -422,8 +422,6 @@ class Producer:
     ) -> tuple[Extras, int]:
         """What a message has beside its payload, and its partition."""
         extras = extras_of(key, headers, time_us, deliver_at_us, message_id, payload is NULL)
-        if extras.has_nulls:
-            self.check_nulls()
         if deliver_at_us and not self._warned_of_time_unit:
             if warn_of_wrong_unit(extras.deliver_at_us):
                 self._warned_of_time_unit = True
@@ -444,15 +442,8 @@ class Producer:
     def headers_with_ttl(
         self, headers: Headers | None, ttl_ms: Span, deliver_at_us: Time
     ) -> list[Header]:
-        """For internal use. An older server would ignore the TTL and deliver the message."""
-        if not self._cluster.options.abilities & ABILITY_CONTROLS:
-            raise send_error(needs_newer_server("a TTL", "0.5.0"), "not_stored")
-        return with_expiry(_pairs_of(headers or ()), ttl_ms, deliver_at_us)
-
-    def check_nulls(self) -> None:
         """For internal use."""
-        if not self._metadata.accepts_nulls:
-            raise send_error(needs_newer_server("a null payload or header value"), "not_stored")
+        return with_expiry(_pairs_of(headers or ()), ttl_ms, deliver_at_us)
 
     def check_size(self, size: int) -> None:
         """For internal use."""

@@ -14,7 +14,6 @@ from .errors import Error
 from .expiries import Expiries
 from .frames import Reply
 from .inbox import FINAL_KINDS, RETRY_KINDS, Answers, Inbox, JobNews, Received
-from .key_router import ABILITY_KEYS, needs_keys
 from .offsets import Range, count_of, join
 from .values import AnswerKind
 
@@ -92,7 +91,6 @@ class PartitionStream:
         self._owner = owner
         self._inbox = inbox
         self._number = number  # unique on the connection
-        self._gives_back = False
         self._held_credit: tuple[int, int] | None = None
         self._ended = False
         self._pause_reported = False  # since the last confirmation
@@ -135,9 +133,7 @@ class PartitionStream:
         self.is_open = True
         if reply.body == "StreamOpenReply":
             table = reply.table
-            self._gives_back = table.GivesBack()
             self._inbox.pipelined = table.Pipelined()
-            self._inbox.dead_letters = table.DeadLetters()
             self._inbox.ack_timeout_ms = table.AckTimeoutMs()
             self._inbox.max_unconfirmed = table.MaxUnconfirmedAcks()
             self._inbox.takes_claims = table.TakesClaims()
@@ -203,7 +199,7 @@ class PartitionStream:
 
     def close(self, keep: bool, unseen: list[Range] | None = None) -> None:
         """Ends it and tells the server, also what the application never got."""
-        if unseen and self._gives_back and not self._inbox.pipelined:  # see `Inbox.give_back`
+        if unseen and self.is_open and not self._inbox.pipelined:  # see `Inbox.give_back`
             self.answer_apart(AnswerKind.GIVE_BACK, unseen)
         if not self._ended:
             fields: dict[str, Any] = {"stream": self._number}
@@ -309,13 +305,6 @@ class PartitionStream:
                     self._held_credit = None
                 self._owner.answers_settled(inbox)  # late answers may have been dropped
                 return
-            if answers.kind is AnswerKind.GIVE_BACK and not self._gives_back:
-                inbox.answers_confirmed(answers)  # they come again when the stream ends
-                continue
-            if answers.outputs and not self.connection.hello.abilities & ABILITY_KEYS:
-                # An older node would acknowledge the message and ignore the outputs.
-                self._reject_outputs(answers, needs_keys("outputs"), restart=True)
-                return
             answers.attempts += 1
             correlation_id = self._send(
                 answers.kind, answers.ranges, answers.delay_ms, answers.reason, answers.outputs
@@ -338,12 +327,6 @@ class PartitionStream:
     def unconfirmed(self) -> list[Answers]:
         """The answers in flight."""
         return list(self._unconfirmed.values())
-
-    def _reject_outputs(self, answers: Answers, reason: Error, restart: bool) -> None:
-        self._inbox.outputs_rejected(answers)
-        self._owner.outputs_rejected(reason)
-        if restart:
-            self._restart(reason)
 
     def _restart(self, reason: Error) -> None:
         # StreamClose would release the jobs that the next stream claims.
@@ -406,7 +389,11 @@ class PartitionStream:
             return
         elif answers.outputs and reason.code != "not_yours":
             # The server redelivers the message, which the inbox may already have dropped.
-            self._reject_outputs(answers, reason, restart=inbox.drops_answered)
+            restarts = inbox.drops_answered
+            inbox.outputs_rejected(answers)
+            self._owner.outputs_rejected(reason)
+            if restarts:
+                self._restart(reason)
         elif answers.kind in RETRY_KINDS and (
             inbox.pipelined or (inbox.key_ordered and reason.code != "not_yours")
         ):

@@ -6,9 +6,7 @@ import datetime
 from typing import Any
 
 from . import checks
-from .cluster import Cluster
-from .connection import Hello
-from .errors import Error, error
+from .errors import error
 from .frames import Table
 from .values import SubscriptionMode, SubscriptionType
 
@@ -19,11 +17,6 @@ _MAX_UNCONFIRMED_ACKS = 100_000
 MAX_SPAN_MS = 100 * 366 * 24 * 3_600_000  # of a TTL, a maximum age or a pause
 _MAX_RATE = 1_000_000_000
 
-_ABILITY_QUEUES = 1 << 6  # in HelloReply.abilities
-_ABILITY_FILTERS = 1 << 9
-_ABILITY_ACK_LIMITS = 1 << 11
-ABILITY_CONTROLS = 1 << 11
-_ABILITY_WORKERS = 1 << 16
 
 Span = float | datetime.timedelta
 """A duration in milliseconds, or a timedelta."""
@@ -85,50 +78,3 @@ def delivery_table(
             raise error("bad_argument", f"{name} must be a string")
         fields[f"filter_{name}"] = text
     return Table("DeliverySettings", fields) if fields else None
-
-
-def needs_newer_server(feature: str, version: str = "0.3.0") -> Error:
-    """Returns the error for a feature that the server does not support."""
-    return error(
-        "unsupported_version",
-        f"{feature} requires a server of version {version} or later",
-        remedy="Upgrade all nodes of the cluster.",
-    )
-
-
-async def node_with_queues(cluster: Cluster, feature: str) -> int:
-    """Returns a node that supports queues, delivery settings and dead-letter actions.
-
-    An older node would ignore the new fields of a request, or close the connection.
-    """
-    return await _node_with(cluster, _ABILITY_QUEUES, needs_newer_server(feature))
-
-
-async def node_with_filters(cluster: Cluster) -> int:
-    """Returns a node that supports filtered and temporary subscriptions."""
-    too_old = needs_newer_server("a filtered or temporary subscription", "0.4.0")
-    return await _node_with(cluster, _ABILITY_FILTERS, too_old)
-
-
-async def node_with_ack_limits(cluster: Cluster) -> int:
-    """Returns a node that supports a subscription's limit of unconfirmed acknowledgements."""
-    too_old = needs_newer_server("a subscription's max_unconfirmed_acks", "0.5.0")
-    return await _node_with(cluster, _ABILITY_ACK_LIMITS, too_old)
-
-
-async def node_with_controls(cluster: Cluster, feature: str) -> int:
-    """Returns a node that supports pausing, rate limits, expiry and cancelling."""
-    return await _node_with(cluster, ABILITY_CONTROLS, needs_newer_server(feature, "0.5.0"))
-
-
-async def node_with_workers(cluster: Cluster) -> int:
-    """Returns a node that supports worker streams."""
-    return await _node_with(cluster, _ABILITY_WORKERS, needs_newer_server("work()", "0.7.0"))
-
-
-async def _node_with(cluster: Cluster, ability: int, too_old: Error) -> int:
-    responded: list[Hello] = []
-    await cluster.call("Ping", {}, taken=lambda _, connection: responded.append(connection.hello))
-    if not responded[0].abilities & ability:
-        raise too_old
-    return responded[0].node_id

@@ -198,8 +198,7 @@ class _Null(bytes):
 NULL: bytes = _Null()
 """A null payload or header value, as Kafka has them. Test for it with ``is``.
 
-It equals ``b""``, so code that does not test for it treats it as empty. Sending it requires servers
-of version 0.3.0 or later.
+It equals ``b""``, so code that does not test for it treats it as empty.
 """
 
 

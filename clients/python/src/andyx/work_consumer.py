@@ -13,11 +13,10 @@ from collections.abc import Callable, Sequence
 
 from .cluster import Cluster
 from .consumer import Consumer, ConsumerOptions
-from .errors import Error
+from .errors import Error, error
 from .frames import Table
 from .inbox import FINAL_KINDS, Answers, Inbox, JobNews, Received
 from .offsets import Range, ranges_of
-from .subscription_settings import needs_newer_server, node_with_workers
 from .values import AnswerKind, SubscriptionType
 
 _WAIT_FOR_TOPIC_SECONDS = 0.25
@@ -146,7 +145,6 @@ class WorkConsumer(Consumer):
         logged = ""
         while True:
             try:
-                await node_with_workers(self._cluster)
                 await self._cluster.topic(self.topic)
                 break
             except Error as reason:
@@ -169,8 +167,15 @@ class WorkConsumer(Consumer):
 
     def stream_opened(self, partition: int) -> None:
         """For internal use."""
-        if not self._inboxes[partition].takes_claims:  # An older node has ignored `worker`.
-            self._stop(needs_newer_server("work()", "0.7.0"))
+        if not self._inboxes[partition].takes_claims:
+            self._stop(
+                error(
+                    "subscription_conflict",
+                    "the server did not accept the worker's session",
+                    remedy="Check that the subscription is a queue, and that it has not reached "
+                    "its limit of consumers.",
+                )
+            )
             return
         self._unconfirmed_since.pop(partition, None)
         super().stream_opened(partition)
