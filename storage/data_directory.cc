@@ -1,5 +1,6 @@
 #include "storage/data_directory.h"
 
+#include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -42,7 +43,41 @@ bool is_whole(std::string_view text) {
          (version > kFormatVersion || text.size() == known.size());
 }
 
+Status check_version(const std::string& path, int version) {
+  if (version > kFormatVersion) {
+    return fail(ErrorCode::kDataDirVersion,
+                path + " was written in format " + std::to_string(version) +
+                    ", but this version supports formats up to " + std::to_string(kFormatVersion),
+                "Start the version that last ran on this directory, or a newer one.");
+  }
+  if (version < kOldestFormatVersion) {
+    return fail(ErrorCode::kDataDirVersion,
+                path + " was written in format " + std::to_string(version) +
+                    ", but this version supports only formats " +
+                    std::to_string(kOldestFormatVersion) + " to " + std::to_string(kFormatVersion),
+                "To upgrade the directory, first start an older server that writes format " +
+                    std::to_string(kOldestFormatVersion) + ".");
+  }
+  return {};
+}
+
 }  // namespace
+
+std::optional<int> stored_format(const std::string& path) {
+  const std::string file = path + "/FORMAT";
+  for (const std::string& each : {file, files::copy_path(file)}) {
+    std::string text;
+    if (rocksdb::ReadFileToString(rocksdb::FileSystem::Default().get(), each, &text).ok() &&
+        is_whole(text))
+      return version_of(text);
+  }
+  return std::nullopt;
+}
+
+Status check_format(const std::string& path) {
+  const auto version = stored_format(path);
+  return version ? check_version(path, *version) : Status{};
+}
 
 DataDirectory::DataDirectory(std::shared_ptr<rocksdb::FileSystem> fs, std::string path)
     : fs_(std::move(fs)), path_(std::move(path)) {}
@@ -55,6 +90,8 @@ void DataDirectory::unlock() {
 
 Result<std::unique_ptr<DataDirectory>> DataDirectory::open(std::shared_ptr<rocksdb::FileSystem> fs,
                                                            const std::string& path) {
+  // This comes first, because locking can create a file, and read_format() repairs the mirror.
+  ANDYX_TRY(check_format(path));
   const rocksdb::IOOptions io;
   if (Status made = files::make_directory(*fs, path); !made) return std::unexpected(made.error());
   std::unique_ptr<DataDirectory> directory(new DataDirectory(std::move(fs), path));
@@ -92,33 +129,21 @@ Status DataDirectory::read_format() {
   if (!found) return std::unexpected(found.error());
   if (!*found) return {};
   const std::string& text = **found;
-  const int version = version_of(text);
   if (!is_whole(text)) {
     return fail(ErrorCode::kCorrupt, file + " and its mirror are both corrupt");
   }
-  if (version > kFormatVersion) {
-    return fail(ErrorCode::kDataDirVersion,
-                path_ + " was written in format " + std::to_string(version) +
-                    ", but this version supports formats up to " + std::to_string(kFormatVersion));
-  }
-  if (version < kOldestFormatVersion) {
-    return fail(ErrorCode::kDataDirVersion,
-                path_ + " was written in format " + std::to_string(version) +
-                    ", but this version supports only formats " +
-                    std::to_string(kOldestFormatVersion) + " to " + std::to_string(kFormatVersion),
-                "To upgrade the directory, first start an older server that writes format " +
-                    std::to_string(kOldestFormatVersion) + ".");
-  }
-  format_ = version;
-  return version < kInitialFormatVersion ? mark_formatted() : Status{};
+  ANDYX_TRY(check_version(path_, version_of(text)));
+  format_ = version_of(text);
+  return {};
 }
 
-Status DataDirectory::write_format(int version) {
+Status DataDirectory::raise_format(Format format) {
+  const int version = std::to_underlying(format);
+  if (version <= format_) return {};
   const std::string file = path_ + "/FORMAT";
-  const Status written =
-      files::write_twin_text(*fs_, file, files::copy_path(file), format_text(version));
-  if (written) format_ = version;
-  return written;
+  ANDYX_TRY(files::write_twin_text(*fs_, file, files::copy_path(file), format_text(version)));
+  format_ = version;
+  return {};
 }
 
 Status DataDirectory::sync_directory(const std::string& path) {

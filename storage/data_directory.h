@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,16 +26,24 @@ class FileSystem;
 
 namespace andyx::storage {
 
-// 3: the first that was released. 4: rows say what is lost, and check the heads of batches. A
-// directory of version 3 becomes one of version 4 when it is opened. It may hold batches in the
-// rows of the log family: the released version did not rewrite what it took over from version 2.
-// 5: Kafka batches, nulls, and producer times in the index. A directory stays at version 4 until
-// upgrade_format(), so that a node can be downgraded during a rolling upgrade.
+// 3: the first that was released. It may hold batches in the rows of the log family, which it took
+// over from format 2. 4: rows say what is lost, and check the heads of batches.
+// 5: Kafka batches, nulls, and producer times in the index.
 // 6: the log index, and RocksDB tables on more than two levels. 7: extents. From 8 on, there is one
 // format for each feature level, even if storage itself has not changed.
+//
+// Each format includes the earlier ones, so raising it rewrites nothing. Opening a shard raises its
+// directory to kOldestWrittenFormatVersion. It stays there until StorageShard::upgrade_format(), so
+// that a node can be downgraded during a rolling upgrade.
 inline constexpr int kOldestFormatVersion = 3;
-inline constexpr int kInitialFormatVersion = 4;
+inline constexpr int kOldestWrittenFormatVersion = std::to_underlying(Format::kOldestWritten);
 inline constexpr int kFormatVersion = std::to_underlying(Format::kNewest);
+
+// Returns the format of the directory at `path`, or nothing if it has no intact FORMAT file, as a
+// new one. Takes no lock and changes nothing. Any thread.
+std::optional<int> stored_format(const std::string& path);
+// Fails with kDataDirVersion if stored_format() is too new or too old to be opened.
+Status check_format(const std::string& path);
 
 // What is left of a disk for everybody. Blocks are counted in f_frsize, which is not f_bsize on
 // every file system.
@@ -67,15 +76,15 @@ class DataDirectory {
   ~DataDirectory() { unlock(); }
 
   // Creates the directory when it is missing and locks it: kDataDirLocked. Reads FORMAT:
-  // kDataDirVersion for one that is too new or too old, kCorrupt for a damaged one.
+  // kDataDirVersion for one that is too new or too old, which leaves the directory unchanged, and
+  // kCorrupt for a damaged one.
   static Result<std::unique_ptr<DataDirectory>> open(std::shared_ptr<rocksdb::FileSystem> fs,
                                                      const std::string& path);
 
-  // False until mark_formatted(): whatever lies in it then is left from an interrupted first start.
+  // False until raise_format(): whatever lies in it then is left from an interrupted first start.
   bool formatted() const { return format_ != 0; }
-  Status mark_formatted() { return write_format(kInitialFormatVersion); }
-  int format() const { return format_; }
-  Status upgrade_format(int version) { return write_format(version); }  // durable when it returns
+  // Does nothing if the directory has that format or a newer one. Durable when it returns.
+  Status raise_format(Format format);
 
   const std::string& path() const { return path_; }
   std::string database_path() const { return path_ + "/db"; }
@@ -102,7 +111,6 @@ class DataDirectory {
   friend class CutFile;
   DataDirectory(std::shared_ptr<rocksdb::FileSystem> fs, std::string path);
   Status read_format();
-  Status write_format(int version);
   Status sync_directory(const std::string& path);
 
   std::shared_ptr<rocksdb::FileSystem> fs_;

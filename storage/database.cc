@@ -152,8 +152,6 @@ Result<std::unique_ptr<Database>> Database::open(std::shared_ptr<rocksdb::FileSy
   database->table_pace_->budget = options.background;
   if (options.background) database->segments_->pace_tables(database->table_pace_);
   database->env_ = rocksdb::NewCompositeEnv(database->segments_);
-  database->format_ = options.format;
-  database->uses_all_levels_ = database->has_format(Format::kLogIndex);
   database->cache_ = rocksdb::NewLRUCache(options.cache_bytes);
   database->filter_ = std::make_shared<DeadGenerationFilter>();
   const auto listener = std::make_shared<Listener>(std::move(events), database->tables_changed_,
@@ -455,14 +453,6 @@ Status Database::merge_log_files(std::span<const LogFile> files,
   enable_file_deletions(*db_);
   if (status.ok()) return {};
   return fail(ErrorCode::kOverloaded, "cannot merge tables: " + status.ToString());
-}
-
-// If this fails, the next start has the same effect.
-void Database::use_all_levels() {
-  if (!has_format(Format::kLogIndex) || std::exchange(uses_all_levels_, true)) return;
-  db_->SetOptions(family(Family::kIndex),
-                  {{"max_bytes_for_level_base", std::to_string(kFirstLevelBytes)}})
-      .PermitUncheckedError();
 }
 
 void Database::cancel_compactions() { rocksdb::CancelAllBackgroundWork(db_.get(), false); }

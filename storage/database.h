@@ -35,7 +35,6 @@ struct DatabaseOptions {
   bool create = false;
   std::size_t generation_bytes = 0;
   bool direct_io = false;
-  int format = 0;
   std::size_t cache_bytes = 0;
   bool compares_all_tables = false;                // with their mirrors, and not only the newest
   std::shared_ptr<BackgroundBudget> background{};  // null: tables are written at full speed
@@ -151,13 +150,6 @@ class Database {
   std::uint64_t cache_bytes() const { return cache_->GetUsage(); }
   void limit_cache(std::size_t bytes) { cache_->SetCapacity(bytes); }
 
-  // Until the directory has a format, rows are written as in the format before.
-  bool has_format(Format format) const { return format_ >= std::to_underlying(format); }
-  void set_format(int version) { format_ = version; }
-  // Lets RocksDB use more than two levels if the format has risen far enough since it was opened.
-  // One thread.
-  void use_all_levels();
-
   void cancel_compactions();  // permanently; it does not wait
   // Stops background work and closes; RocksDB's own error when it has one.
   Status close();
@@ -180,8 +172,6 @@ class Database {
 
   std::shared_ptr<files::TwinFiles> files_;
   files::Mended mended_;
-  std::atomic<int> format_{0};
-  bool uses_all_levels_ = false;
   std::atomic<bool> tables_changed_{true};
   std::atomic<std::uint64_t> table_bytes_{0};
   std::shared_ptr<rocksdb::Cache> cache_;

@@ -52,12 +52,12 @@ rocksdb::ColumnFamilyOptions with_insert_hints(rocksdb::ColumnFamilyOptions fami
 }
 
 // The index is too large to be rewritten as a whole. A salvage discards it.
-rocksdb::ColumnFamilyOptions index_options(rocksdb::ColumnFamilyOptions family,
-                                           const DatabaseOptions& options) {
+rocksdb::ColumnFamilyOptions index_options(rocksdb::ColumnFamilyOptions family) {
+  // Every fourth flush rewrites the first level, so that must be small.
+  constexpr std::uint64_t kFirstLevelBytes = 4 << 20;
   family.num_levels = 7;
   family.level_compaction_dynamic_level_bytes = false;  // it would start with the last level
-  family.max_bytes_for_level_base =
-      options.format >= std::to_underlying(Format::kLogIndex) ? kFirstLevelBytes : 1ULL << 40;
+  family.max_bytes_for_level_base = kFirstLevelBytes;
   family.target_file_size_base = kFirstLevelBytes / 2;
   family.target_file_size_multiplier = 3;
   return family;
@@ -118,7 +118,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> family_descriptors(
   const rocksdb::ColumnFamilyOptions common = common_options(options, cache);
   return {{rocksdb::kDefaultColumnFamilyName,
            with_insert_hints(log_options(common, log_filter), kLogPrefixBytes)},
-          {kIndexFamilyName, index_options(common, options)},
+          {kIndexFamilyName, index_options(common)},
           {"head", with_insert_hints(common, kHeadPrefixBytes)},
           {"meta", common},
           {"cursor", common}};

@@ -11,9 +11,6 @@
 namespace andyx::storage {
 
 inline constexpr const char* kIndexFamilyName = "index";
-// Every fourth flush rewrites its first level, so that must be small. Older versions accept no
-// tables on further levels, so it is unlimited before Format::kLogIndex.
-inline constexpr std::uint64_t kFirstLevelBytes = 4 << 20;
 
 rocksdb::DBOptions database_options(const DatabaseOptions& options, rocksdb::Env* env,
                                     std::shared_ptr<rocksdb::EventListener> listener);

@@ -1,11 +1,16 @@
-// The storage formats that older versions refuse to open. See docs/internals/storage.md. Values.
+// The storage formats that this version writes. See docs/internals/storage.md. Values.
 #pragma once
 
 #include <cstdint>
 
 namespace andyx::storage {
 
-// The formats after kExtents have no names, because each only stands for a feature level.
-enum class Format : std::uint8_t { kKafkaBatches = 5, kLogIndex = 6, kExtents = 7, kNewest = 8 };
+// Both have the same content. Each stands for the feature level of its release.
+enum class Format : std::uint8_t {
+  kVersion070 = 8,
+  kVersion080 = 9,
+  kOldestWritten = kVersion070,
+  kNewest = kVersion080,
+};
 
 }  // namespace andyx::storage

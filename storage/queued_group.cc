@@ -18,7 +18,6 @@ AppendInfo info_of(const batch::Header& header) {
           .epoch = header.main_epoch,
           .append_time_us = header.append_time_us,
           .size_bytes = header.size_bytes,
-          .extended = header.is_extended(),
           .max_time_us = header.last_time_us};
 }
 

@@ -23,7 +23,6 @@ struct AppendInfo {
   MainEpoch epoch = 0;
   TimeUs append_time_us = 0;
   std::uint32_t size_bytes = 0;
-  bool extended = false;                 // it needs storage format 5
   TimeUs max_time_us = kUnknownMaxTime;  // the latest time that its producer gave a message
 
   Offset last() const { return end - 1; }

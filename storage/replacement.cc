@@ -41,8 +41,6 @@ Status Replacer::replace(Replacement replacement, const std::atomic<bool>& cance
   if (!infos) return std::unexpected(infos.error());
   if (reclaimer_.is_behind())
     return fail(ErrorCode::kOverloaded, "the space of replaced batches has not been freed yet");
-  if (std::ranges::any_of(*infos, &AppendInfo::extended))
-    writer_.upgrade_format(Format::kKafkaBatches);
   const auto one_plan = table_.hold_plans();
   ANDYX_TRY(one_plan);
   if (cancelled) return replacement_cancelled(replacement.log);

@@ -18,8 +18,6 @@ constexpr int kRestoreAttempts = 8;  // each after the log's batches have moved
 Status Restoration::restore(LogId log, std::vector<SharedBytes> batches) {
   auto infos = inspect_restored(batches);
   if (!infos) return std::unexpected(infos.error());
-  if (std::ranges::any_of(*infos, &AppendInfo::extended))
-    writer_.upgrade_format(Format::kKafkaBatches);
   const auto one_plan = table_.hold_plans();
   ANDYX_TRY(one_plan);
   const auto shared = std::make_shared<Plan>(

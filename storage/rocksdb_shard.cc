@@ -290,13 +290,7 @@ Result<KeyIndexRows> RocksdbShard::read_key_index(LogId log, KeyIndexRead read) 
   return keys_->read(log, read);
 }
 
-void RocksdbShard::upgrade_format(Format format) {
-  if (core_->writer().may_use(format)) return;
-  core_->writer().upgrade_format(format);
-  core_->writer().wake();
-  core_->reclaimer().wake_without_pause();
-  core_->sorter().wake();
-}
+void RocksdbShard::upgrade_format(Format format) { core_->writer().upgrade_format(format); }
 
 ShardStatus RocksdbShard::status() const {
   const std::shared_lock lock(open_mutex_);

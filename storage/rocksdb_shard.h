@@ -29,10 +29,11 @@ struct RecoveryReport {
 };
 
 // `directory` is created when missing, locked (kDataDirLocked), and carries a format version
-// (kDataDirVersion for a newer one). kDataLoss when less was recovered than was acknowledged and
-// accept_data_loss is off; kCorrupt for a damaged file; messages say what to do. `file_system`:
-// null for the real one; tests inject faults with it (the watermark file goes through it too).
-// `reserve`: where there is one it is that file system; kept filled as long as the shard is open.
+// (kDataDirVersion for a newer one; an older one is raised to Format::kOldestWritten). kDataLoss
+// when less was recovered than was acknowledged and accept_data_loss is off; kCorrupt for a damaged
+// file; messages say what to do. `file_system`: null for the real one; tests inject faults with it
+// (the watermark file goes through it too). `reserve`: where there is one it is that file system;
+// kept filled as long as the shard is open.
 Result<std::unique_ptr<StorageShard>> open_rocksdb_shard(
     const ShardOptions& options, std::shared_ptr<rocksdb::FileSystem> file_system = nullptr,
     RecoveryReport* report = nullptr, DiskReserve* reserve = nullptr);

@@ -108,9 +108,7 @@ void RowWriter::put_run(LogId log, const Run& run) {
 }
 
 void RowWriter::put_run_row(LogId log, const Run& run) {
-  Run row = run;
-  if (!database_.has_format(Format::kKafkaBatches)) row.max_time_us = kUnknownMaxTime;
-  put(Family::kIndex, run_key(run.generation, log, run.first), encode_run(row));
+  put(Family::kIndex, run_key(run.generation, log, run.first), encode_run(run));
 }
 
 void RowWriter::delete_run(LogId log, const Run& run) {

@@ -44,7 +44,7 @@ class RowWriter {
 
   void put_batch(const BatchKey& key, ByteSpan bytes);
   // Does the same, but lets the batch share a row with the previous call's batch if it continues
-  // that one. No other row may be put between the two. Needs Format::kExtents.
+  // that one. No other row may be put between the two.
   void put_batch_in_extent(const BatchKey& key, Offset base, ByteSpan bytes);
   // The rows of the batches, for the record that begins there, and the seal of the record (see
   // wal_record.h): call it last. Again: the last ones hold.

@@ -55,8 +55,7 @@ Status Database::salvage(std::shared_ptr<rocksdb::FileSystem> fs, const Database
   const auto segments = Segments::open(files, options.path, options.segments_path, [] {});
   if (!segments) return std::unexpected(segments.error());
   const auto env = rocksdb::NewCompositeEnv(*segments);
-  if (options.format >= std::to_underlying(Format::kLogIndex))
-    ANDYX_TRY(delete_index_tables(*env, options.path));
+  ANDYX_TRY(delete_index_tables(*env, options.path));
   auto settings = database_options(options, env.get(), nullptr);
   settings.listeners.clear();
   const auto repair = [&] {

@@ -127,6 +127,8 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
       report.ends_proved = false;
     }
     for (std::string& note : repair.notes) report.warnings.push_back(std::move(note));
+    // RocksDB and recovery write what only this format allows.
+    ANDYX_TRY(directory_->raise_format(Format::kOldestWritten));
   }
   const auto recover = [&](bool salvaged) -> Result<Round> {
     DatabaseOptions database = database_options();
@@ -175,7 +177,7 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
   Status marked = watermark_->publish({.round = *round, .fsync = options_.fsync}, recovered_ends_);
   recovered_ends_.marked();
   if (marked) marked = watermark_->sync();
-  if (marked && !directory_->formatted()) marked = directory_->mark_formatted();
+  if (marked) marked = directory_->raise_format(Format::kOldestWritten);  // of a new directory
   if (!marked) return std::unexpected(marked.error());
   if (mark) forget_wal_gaps(*fs, *directory_, mark->wals);
   return round;
@@ -199,7 +201,6 @@ DatabaseOptions ShardCore::database_options() const {
           .create = !directory_->formatted(),
           .generation_bytes = options_.generation_bytes,
           .direct_io = options_.direct_io,
-          .format = directory_->format(),
           .cache_bytes = options_.index_cache_bytes,
           // A shard that frees nothing has been opened to be checked.
           .compares_all_tables = !options_.reclaims_space,

@@ -59,7 +59,6 @@ ShardWriter::ShardWriter(DataDirectory& directory, Database& database, LogTable&
       watermark_(watermark),
       health_(health),
       options_(options),
-      wanted_format_(directory.format()),
       round_(round),
       ends_(std::move(ends)) {}
 
@@ -73,8 +72,6 @@ Status ShardWriter::submit(QueuedGroup queued) {
                 "the storage write queue is full (" + std::to_string(queued_bytes_) + " bytes)");
   }
   if (Status reserved = table_.reserve(queued); !reserved) return reserved;
-  if (!may_use(Format::kKafkaBatches) && std::ranges::any_of(queued.infos, &AppendInfo::extended))
-    upgrade_format(Format::kKafkaBatches);
   const std::size_t before = std::exchange(queued_bytes_, queued_bytes_ + queued.charged_bytes);
   unanswered_.emplace_back(queued.observer, queued.group.token);
   const bool is_urgent = !queued.group.is_streamed;
@@ -92,17 +89,8 @@ Status ShardWriter::submit(QueuedGroup queued) {
 }
 
 void ShardWriter::upgrade_format(Format format) {
-  const int version = std::to_underlying(format);
-  for (int wanted = wanted_format_; wanted < version;)
-    wanted_format_.compare_exchange_weak(wanted, version);
-}
-
-Status ShardWriter::store_format() {
-  const int wanted = wanted_format_;
-  if (wanted <= directory_.format()) return {};
-  Status upgraded = directory_.upgrade_format(wanted);
-  if (upgraded) database_.set_format(wanted);
-  return upgraded;
+  for (Format wanted = wanted_format_; wanted < format;)
+    if (wanted_format_.compare_exchange_weak(wanted, format)) return wake();
 }
 
 Status ShardWriter::call(Task task) {
@@ -182,7 +170,7 @@ void ShardWriter::drain() {
     if (!groups.empty()) poll_gain_.commit_ended(steady_us());
     groups.clear();
     // An idle disk needs the format too. If this fails, the next write repeats and reports it.
-    if (!health_.fenced()) static_cast<void>(store_format());
+    if (!health_.fenced()) static_cast<void>(directory_.raise_format(wanted_format_));
     if (!tasks.empty()) wait_for_sync();
     for (const auto& task : tasks) (*task)();
     tasks.clear();
@@ -426,7 +414,7 @@ void ShardWriter::conclude(const Status& committed, const std::vector<QueuedGrou
 // file with this write, it is all written once more; the rows of the second time replace those of
 // the first.
 rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
-  if (const Status upgraded = store_format(); !upgraded)
+  if (const Status upgraded = directory_.raise_format(wanted_format_); !upgraded)
     return rocksdb::Status::IOError(upgraded.error().message);
   ++round_.number;
   RowWriter(database_, batch).put_round(round_);

@@ -57,9 +57,8 @@ class ShardWriter {
   void run_syncs();  // until run() has ended
 
   Status submit(QueuedGroup queued);
-  // Raises the directory to at least `format` before the next write. Any thread.
+  // Raises the directory to at least `format` soon, and before the next write. Any thread.
   void upgrade_format(Format format);
-  bool may_use(Format format) const { return wanted_format_ >= std::to_underlying(format); }
 
   // Runs `task` on the writer thread between two rounds, and waits for it. The task must own what
   // it uses: when the writer hangs and is abandoned, this returns kStorageFailed and the task may
@@ -97,7 +96,6 @@ class ShardWriter {
 
  private:
   void drain();
-  Status store_format();
   bool take(std::vector<QueuedGroup>& groups,
             std::vector<std::shared_ptr<std::function<void()>>>& tasks);
   void poll_for_work();
@@ -153,7 +151,7 @@ class ShardWriter {
   std::atomic<std::int64_t> running_since_us_{0};
   std::atomic<std::int64_t> waiting_since_us_{0};
   std::atomic<bool> stopped_{false};
-  std::atomic<int> wanted_format_;
+  std::atomic<Format> wanted_format_{Format::kOldestWritten};
 
   // The writer thread's own.
   bool small_round_ = false;                                // the one just written

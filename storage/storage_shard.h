@@ -177,8 +177,8 @@ struct ShardStatus {
   TimeUs scrubbed_us = 0;            // when all that is stored was last read through; 0: not yet
   std::uint32_t sealed_generations = 0;
   std::uint32_t unsorted_generations = 0;  // that the sorter has yet to examine or to sort
-  bool index_on_disk = false;     // false until the migration to Format::kLogIndex is complete
-  std::uint64_t index_reads = 0;  // index rows that were read, since open
+  bool index_on_disk = false;              // false while a full disk keeps the log index in memory
+  std::uint64_t index_reads = 0;           // index rows that were read, since open
   std::uint64_t index_cache_bytes = 0;
   ErasureStatus erasure{};
   SortingStatus sorting{};
@@ -295,8 +295,7 @@ class StorageShard {
   // Returns no rows if the log has no index. Blocks.
   virtual Result<KeyIndexRows> read_key_index(LogId log, KeyIndexRead read) = 0;
 
-  // Makes the shard change to `format` soon, and before its next write. It changes to
-  // kKafkaBatches by itself before it stores a batch that needs that format. Does not block.
+  // Makes the shard change to `format` soon, and before its next write. Does not block.
   virtual void upgrade_format(Format /*format*/) {}
 
   // Requests a pass that erases, without the usual pauses, everything that has been deleted so far.
@@ -332,8 +331,8 @@ struct ShardOptions {
   std::uint64_t erase_within_ms = 30ULL * 24 * 3'600 * 1'000;
   std::size_t index_cache_bytes = std::size_t{32} << 20;  // for the blocks of all RocksDB tables
   std::uint64_t hung_sync_ms = 10'000;  // a read, write or sync that takes longer fences the shard
-  bool direct_io = false;         // large rounds may go past the page cache; ask suits_direct_io()
-  bool sorts_generations = true;  // from Format::kExtents on
+  bool direct_io = false;  // large rounds may go past the page cache; ask suits_direct_io()
+  bool sorts_generations = true;
   std::uint64_t sort_patience_ms = 10'000;  // how long an obstacle lasts before it is a SortStall
   bool gives_up_wal = false;   // does only as much of accept_data_loss as avoids kDataLoss
   bool reclaims_space = true;  // false: no segment is changed or deleted

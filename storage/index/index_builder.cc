@@ -26,7 +26,6 @@ Status IndexBuilder::open(std::vector<std::string>& warnings, bool lacks_only_co
 }
 
 Status IndexBuilder::load() {
-  if (!parts_.database.has_format(Format::kLogIndex)) return add_generations_after(0);
   const auto through = read_indexed_through(parts_.database);
   ANDYX_TRY(through);
   std::size_t missing = 0;

@@ -15,12 +15,12 @@ class IndexBuilder {
   explicit IndexBuilder(const ShardParts& parts) : parts_(parts), index_(parts.table.index()) {}
 
   // Makes the index complete after recovery, before the shard's threads start. Normally it is on
-  // disk and lacks only the recovered generation. It is built in memory if the format is too old,
-  // or if much is missing and the disk is full.
+  // disk and lacks only the recovered generation. A directory from before format 6 lacks all of it.
+  // It is built in memory if much is missing and the disk is full.
   // `lacks_only_copies` means that corrupt WAL records were given up, but none with an append.
   Status open(std::vector<std::string>& warnings, bool lacks_only_copies);
 
-  // Moves a bounded part of the index from memory to disk, which needs Format::kLogIndex.
+  // Moves a bounded part of the index from memory to disk.
   // Returns whether it should be called again now. Not on the writer thread.
   Result<bool> migrate_some();
 

@@ -1,6 +1,7 @@
 // Finds the sealed runs of a log by offset, and counts the live bytes of each generation. Both are
-// derived from the rows of the runs, which are ordered by generation. The index is in memory until
-// it has been migrated to disk, which needs Format::kLogIndex. See docs/internals/storage.md.
+// derived from the rows of the runs, which are ordered by generation. The index is on disk. If a
+// full disk prevents building it there, it is in memory until it has been migrated.
+// See docs/internals/storage.md.
 //
 // Any thread, except where noted. Owned by the LogTable.
 #pragma once

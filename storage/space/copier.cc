@@ -114,15 +114,11 @@ Status Copier::write(const ShardParts& parts, const Commit& commit) {
   RoundBatch batch{.rows = rocksdb::WriteBatch(commit.bytes + (commit.bytes / 8))};
   RowWriter rows(parts.database, batch);
   GenerationDelta delta;
-  const bool has_extents = parts.writer.may_use(Format::kExtents);
   for (const auto& [log, infos, batches] : commit.runs) {
     if (!parts.table.state(log)) continue;
     for (std::size_t i = 0; i < infos.size(); ++i) {
       const BatchKey key{parts.writer.open_generation(), log, infos[i].last()};
-      if (has_extents)
-        rows.put_batch_in_extent(key, infos[i].base, batches[i].span());
-      else
-        rows.put_batch(key, batches[i].span());
+      rows.put_batch_in_extent(key, infos[i].base, batches[i].span());
       ++delta.batches;
       delta.bytes += infos[i].size_bytes;
     }

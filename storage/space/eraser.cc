@@ -289,7 +289,6 @@ void Eraser::end_pass(const Status& result) {
 }
 
 Status Eraser::save() {
-  if (!parts_.writer.may_use(Format::kLogIndex)) return {};
   is_saved_ = true;
   return parts_.writer.call([parts = parts_, row = row_] {
     RoundBatch batch;

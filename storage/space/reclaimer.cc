@@ -201,12 +201,11 @@ Eraser::Reclaimed Reclaimer::pass() {
   for (int step = 1; untidy == true && step < kTidySteps; ++step) untidy = tables_.tidy();
   (void)note(untidy);
   (void)note(no_more(forget_dropped_logs()));
-  if (parts_.writer.may_use(Format::kLogIndex) && !parts_.health.disk_full()) {
+  if (!parts_.health.disk_full()) {
     (void)note(no_more(eraser_.save_schedule()));
     (void)note(builder_.migrate_some());
   }
   (void)note(upkeep_.summarize());
-  if (generations_.flushed_through() > 0) parts_.database.use_all_levels();
   return {.result = swept ? freed : swept,
           .started_sweeps = upkeep_.started_sweeps(),
           .ended_sweeps = upkeep_.ended_sweeps(),

@@ -78,8 +78,7 @@ void Sorter::wake() {
 
 std::uint32_t Sorter::unsorted_generations() const {
   const Generation done = done_through_;  // first, because it follows the open generation
-  const bool sorts = is_enabled_ && parts_.writer.may_use(Format::kExtents);
-  return sorts ? parts_.table.open_generation() - 1 - done : 0;
+  return is_enabled_ ? parts_.table.open_generation() - 1 - done : 0;
 }
 
 SortingStatus Sorter::status() const {
@@ -143,12 +142,7 @@ void Sorter::run() {
 }
 
 Result<Sorter::Pause> Sorter::step() {
-  // What was stored before the upgrade is not rewritten.
-  if (const Generation open = parts_.table.open_generation();
-      !parts_.writer.may_use(Format::kExtents)) {
-    done_through_ = surveyed_through_ = open - 1;
-    return std::nullopt;
-  }
+  // Without a saved generation, sorting starts with the open one, and never with all history.
   if (!saved_through_) ANDYX_TRY(finish_plan(true));
   const auto is_complete = [this] {
     return plan_.is_full() || surveyed_through_ - done_through_ >= kMaxPlanSpan;

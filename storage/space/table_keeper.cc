@@ -62,11 +62,9 @@ std::set<Generation> TableKeeper::living_in(Files files, std::uint64_t* row_byte
   return living;
 }
 
-// Older versions free the generations of one table only together.
 bool TableKeeper::can_rewrite(const Database::LogFile& file) const {
   return file.is_settled && file.highest < parts_.table.open_generation() &&
-         !unreadable_.contains(file.name) && !parts_.health.disk_full() &&
-         parts_.database.has_format(Format::kLogIndex);
+         !unreadable_.contains(file.name) && !parts_.health.disk_full();
 }
 
 // Format 2 has the batches in its tables, which erasure must be able to delete.

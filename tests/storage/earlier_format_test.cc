@@ -4,9 +4,7 @@
 #include <doctest/doctest.h>
 #include <rocksdb/db.h>
 #include <rocksdb/write_batch.h>
-#include <xxhash.h>
 
-#include <cstdio>
 #include <fstream>
 #include <map>
 #include <memory>
@@ -14,6 +12,7 @@
 #include "storage/database.h"
 #include "storage/holes.h"
 #include "tests/integration/support/wait_until.h"
+#include "tests/storage/support/earlier_format.h"
 #include "tests/storage/support/open.h"
 
 using namespace andyx;
@@ -78,21 +77,19 @@ void make_upgraded(const std::string& directory) {
     REQUIRE((*database)->db().Write({}, &batch).ok());
     REQUIRE((*database)->flush_all());
   }
+  lower_format(directory, 3);
   std::filesystem::remove_all(directory + "/segments");
-  const std::string line = "andyx storage format 3\n";
-  char checksum[20];
-  std::snprintf(checksum, sizeof checksum, "%016llx\n",
-                static_cast<unsigned long long>(XXH3_64bits(line.data(), line.size())));
-  std::ofstream(directory + "/FORMAT") << line << checksum;
 }
 
 }  // namespace
 
 TEST_CASE("batches that lie in rows are read, and given back; others are written beside them") {
   const TempDir directory;
-  const ShardOptions options{.directory = directory.path(), .generation_bytes = kFormerGeneration};
+  const ShardOptions options{.directory = directory.path(),
+                             .generation_bytes = kFormerGeneration,
+                             .sorts_generations = false};
   {
-    auto shard = open_unmigrated(options);
+    auto shard = open_or_fail(options);
     for (Offset offset = 0; offset < kFormerEnd; ++offset)
       for (const LogId log : {LogId{1}, LogId{2}})
         REQUIRE(append(*shard, log, offset, {.payload_bytes = kFormerPayload}) == ErrorCode::kOk);
@@ -101,7 +98,7 @@ TEST_CASE("batches that lie in rows are read, and given back; others are written
   make_upgraded(directory.path());
   for (int start = 0; start < 2; ++start) {
     CAPTURE(start);
-    auto shard = open_unmigrated(options);
+    auto shard = open_or_fail(options);
     const Offset end = kFormerEnd + static_cast<Offset>(start);
     CHECK(read_all(*shard, 1, 0, kFormerPayload) == end);
     CHECK(read_all(*shard, 2, 0, kFormerPayload) == end);
@@ -124,8 +121,9 @@ TEST_CASE(
   constexpr std::size_t kKept = 30'000;
   constexpr Offset kRounds = 20;
   const TempDir directory{TempDir::kMemory};
-  ShardOptions options{.directory = directory.path(), .generation_bytes = 2 << 20};
-  auto shard = open_unmigrated(options);
+  ShardOptions options{
+      .directory = directory.path(), .generation_bytes = 2 << 20, .sorts_generations = false};
+  auto shard = open_or_fail(options);
   for (Offset offset = 0; offset < kRounds; ++offset) {
     WriteGroup group;
     group.appends.push_back({1, make_batch(1, offset, {.payload_bytes = 200'000})});
@@ -138,13 +136,13 @@ TEST_CASE(
   const std::uint64_t size = std::filesystem::file_size(segment);
   const auto scrubbed = [&] {
     options.scrub_period_ms = 10;
-    shard = open_unmigrated(options);
+    shard = open_or_fail(options);
     REQUIRE(andyx::test::wait_until([&] { return shard->status().scrubbed_us != 0; }));
     return shard->lost();
   };
 
   SUBCASE("holes") {
-    shard = open_unmigrated(options);
+    shard = open_or_fail(options);
     REQUIRE(append(*shard, 3, 0) == ErrorCode::kOk);
     REQUIRE(shard->advance_start(1, kRounds));
     REQUIRE(andyx::test::wait_until([&] { return allocated_bytes(segment, size) < size / 2; }));
@@ -171,8 +169,10 @@ TEST_CASE(
 
 TEST_CASE("erasure also removes the dead batches of formats 2 and 3") {
   const TempDir directory{TempDir::kMemory};
-  const ShardOptions options{.directory = directory.path(), .generation_bytes = kFormerGeneration};
-  auto shard = open_unmigrated(options);
+  const ShardOptions options{.directory = directory.path(),
+                             .generation_bytes = kFormerGeneration,
+                             .sorts_generations = false};
+  auto shard = open_or_fail(options);
   for (Offset offset = 0; offset < 100; ++offset)
     REQUIRE(append(*shard, 2, offset, {.payload_bytes = kFormerPayload}) == ErrorCode::kOk);
   REQUIRE(append(*shard, 1, 0) == ErrorCode::kOk);

@@ -4,7 +4,9 @@
 #include <random>
 
 #include "protocol/batch/lost_batch.h"
+#include "storage/data_directory.h"
 #include "tests/seed.h"
+#include "tests/storage/support/earlier_format.h"
 #include "tests/storage/support/fault_fs.h"
 #include "tests/storage/support/memory_shard.h"
 #include "tests/storage/support/open.h"
@@ -23,7 +25,20 @@ class ModelledShard {
     if (killed) copy_as_killed(options_.directory, next);
     real.reset();
     if (killed) options_.directory = next;
-    real = open_unmigrated(options_);
+    real = open_or_fail(options_);
+  }
+
+  // Drops the index, and opens the shard on a full disk, so that it is built in memory.
+  void migrate() {
+    real.reset();
+    lower_format(options_.directory, 5);
+    const auto disk = std::make_shared<FaultFileSystem>(directory_.path() + "/grave", 1);
+    disk->set_free_bytes(0);
+    real = open_or_fail(options_, disk);
+    REQUIRE_FALSE(real->status().index_on_disk);
+    for (int i = 0; i < 100; ++i) compare();
+    disk->set_free_bytes(std::nullopt);
+    REQUIRE(andyx::test::wait_until([&] { return real->status().error == ErrorCode::kOk; }));
   }
 
   void append_to_all() {
@@ -125,7 +140,7 @@ class ModelledShard {
   int copies_ = 0;
 
  public:
-  std::unique_ptr<StorageShard> real = open_unmigrated(options_);
+  std::unique_ptr<StorageShard> real = open_or_fail(options_);
   int summaries = 0;
 };
 
@@ -136,7 +151,7 @@ TEST_CASE("lookups match a model through retention, truncation, compaction and t
     if (step % 2 == 0) shard.change_one();
     shard.append_to_all();
     if (step % 70 == 0) shard.reopen(step % 140 == 0);
-    if (step >= 150) shard.real->upgrade_format(Format::kLogIndex);
+    if (step == 150) shard.migrate();
     if (step % 130 == 0) REQUIRE(erase_now(*shard.real).error.empty());
     shard.compare();
   }
@@ -146,7 +161,6 @@ TEST_CASE("lookups match a model through retention, truncation, compaction and t
 
 TEST_CASE("lookups match a model while extents are written, truncated and replaced") {
   ModelledShard shard(60'000);
-  migrate(*shard.real);
   std::uint64_t sorted_bytes = 0;
   for (int step = 1; step <= (long_tests() ? 4'000 : 600); ++step) {
     CAPTURE(step);
@@ -199,13 +213,16 @@ struct Unmigrated {
   ShardOptions options{.directory = work.path() + "/data", .min_free_bytes = 1'000'000};
 
   Unmigrated() {
-    const auto shard = open_unmigrated({.directory = source.path(), .generation_bytes = 100'000});
+    auto shard = open_or_fail(
+        {.directory = source.path(), .generation_bytes = 100'000, .sorts_generations = false});
     for (Offset offset = 0; offset < kEnd; ++offset) {
       WriteGroup group;
       for (LogId log = 1; log <= kManyLogs; ++log)
         group.appends.push_back({log, make_batch(log, offset)});
       REQUIRE(write(*shard, std::move(group)) == ErrorCode::kOk);
     }
+    shard.reset();
+    lower_format(source.path(), 4);
   }
   std::shared_ptr<FaultFileSystem> fresh_disk(std::uint64_t seed = 1) const {
     std::filesystem::remove_all(work.path() + "/grave");
@@ -224,9 +241,14 @@ TEST_CASE_FIXTURE(Unmigrated, "the migration survives a power failure at any of 
   for (std::uint64_t at = seed % 2;; at += long_tests() ? 1 : 2) {
     CAPTURE(at);
     const auto disk = fresh_disk(seed + at);
-    auto shard = open_unmigrated(options, disk);
+    disk->set_free_bytes(0);
+    auto shard = open_or_fail(options, disk);
     disk->lose_power_at(disk->operations() + at);
-    migrate(*shard);
+    disk->set_free_bytes(std::nullopt);
+    REQUIRE(andyx::test::wait_until([&] {
+      const ShardStatus status = shard->status();
+      return status.index_on_disk || status.error == ErrorCode::kStorageFailed;
+    }));
     if (shard->status().index_on_disk) break;
     shard.reset();
     disk->lose_power();
@@ -236,6 +258,25 @@ TEST_CASE_FIXTURE(Unmigrated, "the migration survives a power failure at any of 
     check(*shard);
   }
   CHECK(failures >= 5);
+}
+
+TEST_CASE_FIXTURE(Unmigrated, "raising the format survives a power failure at any write") {
+  const std::uint64_t seed = andyx::test::printed_seed();
+  int failures = 0;
+  // Every write of the FORMAT files, which come first, and a sample of the later ones.
+  for (std::uint64_t at = 0;; at += long_tests() || at < 16 ? 1 : 11 + (seed % 7)) {
+    CAPTURE(at);
+    const auto disk = fresh_disk(seed + at);
+    disk->lose_power_at(at);
+    if (open_rocksdb_shard(options, disk)) break;
+    disk->lose_power();
+    ++failures;
+    const auto shard = open_or_fail(options);
+    CHECK(stored_format(options.directory) == kOldestWrittenFormatVersion);
+    CHECK(shard->status().index_on_disk);
+    check(*shard);
+  }
+  CHECK(failures >= 16);
 }
 
 TEST_CASE_FIXTURE(Unmigrated, "a full disk postpones the migration, and space can still be freed") {

@@ -95,7 +95,6 @@ Outcome run_and_lose_power(std::uint64_t at, std::uint64_t seed) {
   Outcome outcome;
   disk->lose_power_at(at);
   if (auto shard = open_rocksdb_shard(options, disk)) {
-    migrate(**shard);
     outcome.told = run_workload(**shard);
     outcome.operations = disk->operations();
     shard->reset();

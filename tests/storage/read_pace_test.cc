@@ -220,8 +220,7 @@ TEST_CASE("limited reads get every batch, and prefetch only as far as one step r
   const auto database = Database::open(hook,
                                        {.path = store.options.directory + "/db",
                                         .segments_path = store.options.directory + "/segments",
-                                        .generation_bytes = store.options.generation_bytes,
-                                        .format = std::to_underlying(Format::kExtents)},
+                                        .generation_bytes = store.options.generation_bytes},
                                        {.failed = [](const std::string& why) { FAIL(why); },
                                         .flushed = [] {},
                                         .segment_kept = [] {}})

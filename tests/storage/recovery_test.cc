@@ -206,7 +206,7 @@ TEST_CASE("all that was acknowledged is there after kill -9 at random moments") 
 TEST_CASE("a directory in use, of a newer format, or with a damaged format file is refused") {
   const TempDir directory;
   const ShardOptions options{.directory = directory.path() + "/a/b"};
-  auto shard = open_unmigrated(options);
+  auto shard = open_or_fail(options);
   CHECK(open_error(options) == ErrorCode::kDataDirLocked);
   REQUIRE(shard->close());
   CHECK(open_error(options) == ErrorCode::kOk);  // closed is enough

@@ -6,6 +6,7 @@
 
 #include "storage/space/sort_pace.h"
 #include "tests/seed.h"
+#include "tests/storage/support/earlier_format.h"
 #include "tests/storage/support/interleaved.h"
 #include "tests/storage/support/read_hook.h"
 
@@ -107,19 +108,16 @@ TEST_CASE_FIXTURE(Interleaved, "nothing is sorted if that would gain nothing") {
 }
 
 TEST_CASE_FIXTURE(Interleaved, "generations from before format 7 stay as they are") {
-  shard = open_unmigrated(options);
-  shard->upgrade_format(Format::kLogIndex);
+  options.sorts_generations = false;
+  open();
   append_rounds(250);
-  CHECK(read_file(options.directory + "/FORMAT").starts_with("andyx storage format 6\n"));
-  std::uint64_t old_bytes = stored_bytes();
-  SUBCASE("after a restart") { open(); }
-  SUBCASE("while it runs") {
-    old_bytes -= options.generation_bytes;  // the open generation is sealed in the new format
-    shard->upgrade_format(Format::kExtents);
-  }
+  const std::uint64_t old_bytes = stored_bytes();
+  shard.reset();
+  lower_format(options.directory, 6);
+  options.sorts_generations = true;
+  open();
   append_rounds(200);
   wait_until_sorted(*shard);
-  CHECK(read_file(options.directory + "/FORMAT").starts_with("andyx storage format 7\n"));
   CHECK(shard->status().sorted_bytes > 0);
   CHECK(shard->status().sorted_bytes <= stored_bytes() - old_bytes);
   check_intact();

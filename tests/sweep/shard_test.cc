@@ -77,7 +77,6 @@ class ShardScenario {
     expect(report.ends_proved || ends_.empty(), "the start doubted the ends of the logs");
     set_phase("run");
     shard_ = std::move(*opened);
-    shard_->upgrade_format(Format::kExtents);
     return {};
   }
 

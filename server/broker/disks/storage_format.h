@@ -3,7 +3,7 @@
 // Pure; any thread.
 #pragma once
 
-#include <optional>
+#include <algorithm>
 #include <utility>
 
 #include "server/core/metadata/feature_level.h"
@@ -11,16 +11,13 @@
 
 namespace andyx::server {
 
-// Returns nothing if the level needs no format.
-constexpr std::optional<storage::Format> storage_format_of(FeatureLevel level) {
+constexpr storage::Format storage_format_of(FeatureLevel level) {
   constexpr unsigned kFormatsAboveLevel = 3;
-  if (level >= FeatureLevel::kVersion070)
-    return static_cast<storage::Format>(std::to_underlying(level) + kFormatsAboveLevel);
-  if (level >= FeatureLevel::kSecondFailure) return storage::Format::kExtents;
-  if (level >= FeatureLevel::kLongRunning) return storage::Format::kLogIndex;
-  return std::nullopt;
+  return static_cast<storage::Format>(std::to_underlying(std::max(level, kOldestServedLevel)) +
+                                      kFormatsAboveLevel);
 }
 
+static_assert(storage_format_of(kOldestServedLevel) == storage::Format::kOldestWritten);
 static_assert(storage_format_of(kSupportedFeatureLevel) == storage::Format::kNewest,
               "a new feature level needs a new storage format");
 

@@ -114,7 +114,7 @@ class OpenDisk final : public ForwardingShard {
     return batches;
   }
   void upgrade_format(storage::Format format) override {
-    if (format == storage::Format::kLogIndex) face_->counts.has_log_index = true;
+    face_->counts.format = format;
     disk().upgrade_format(format);
   }
   Status close() override {

@@ -21,7 +21,7 @@ class KeptDisk {
   struct Counts {
     std::atomic<std::size_t> read_bytes = 0;  // of batches
     std::atomic<std::size_t> row_bytes = 0;   // of the submitted keys and values
-    std::atomic<bool> has_log_index = false;  // it has allowed Format::kLogIndex
+    std::atomic<storage::Format> format = storage::Format::kOldestWritten;  // as last requested
   };
 
   explicit KeptDisk(std::unique_ptr<storage::StorageShard> kept = storage::open_memory_shard({}))

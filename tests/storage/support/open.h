@@ -16,30 +16,12 @@
 
 namespace andyx::storage::test {
 
-// Leaves the format as it is, as during a rolling upgrade.
-inline std::unique_ptr<StorageShard> open_unmigrated(
-    const ShardOptions& options, std::shared_ptr<rocksdb::FileSystem> fs = nullptr,
-    RecoveryReport* report = nullptr) {
-  auto shard = open_rocksdb_shard(options, std::move(fs), report);
-  if (!shard) FAIL(shard.error().message);
-  return std::move(*shard);
-}
-
-// Waits until the index is on disk, unless the shard is full or has failed.
-inline void migrate(StorageShard& shard) {
-  shard.upgrade_format(Format::kExtents);
-  REQUIRE(andyx::test::wait_until([&] {
-    const ShardStatus status = shard.status();
-    return status.index_on_disk || status.error != ErrorCode::kOk;
-  }));
-}
-
 inline std::unique_ptr<StorageShard> open_or_fail(const ShardOptions& options,
                                                   std::shared_ptr<rocksdb::FileSystem> fs = nullptr,
                                                   RecoveryReport* report = nullptr) {
-  auto shard = open_unmigrated(options, std::move(fs), report);
-  if (options.reclaims_space) migrate(*shard);
-  return shard;
+  auto shard = open_rocksdb_shard(options, std::move(fs), report);
+  if (!shard) FAIL(shard.error().message);
+  return std::move(*shard);
 }
 
 inline void wait_until_sorted(StorageShard& shard) {

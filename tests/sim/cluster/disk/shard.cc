@@ -163,10 +163,6 @@ class SimulatedShard final : public storage::StorageShard {
     });
   }
 
-  void upgrade_format(storage::Format format) override {
-    sorts_ = sorts_ || format >= storage::Format::kExtents;
-  }
-
   storage::ShardStatus status() const override {
     storage::ShardStatus status = view_->status();
     const Space space = device_.faults.space;
@@ -325,7 +321,7 @@ class SimulatedShard final : public storage::StorageShard {
 
   // Sorting changes no contents. Its steps occupy the writer, can fail, and disturb reads.
   void sort_some() {
-    if (!sorts_ || device_.faults.space != Space::kPlenty) {
+    if (!options_.sorts_generations || device_.faults.space != Space::kPlenty) {
       sorting_steps_ = 0;
     } else if (sorting_steps_ > 0) {
       --sorting_steps_;
@@ -382,7 +378,6 @@ class SimulatedShard final : public storage::StorageShard {
     results.publish();
   }
 
-  bool sorts_ = false;
   std::uint64_t sorting_steps_ = 0;
   Device& device_;
   const std::shared_ptr<StoredShard> stored_;
