@@ -45,8 +45,8 @@ void check_compaction(const SharedBytes& stored) {
   FUZZ_CHECK(found == kept);
 }
 
-void check_native_view(const batch::WrappedBatch& wrapped, bool nulls) {
-  const auto view = batch::native_view(wrapped.bytes, {.nulls = nulls});
+void check_native_view(const batch::WrappedBatch& wrapped) {
+  const auto view = batch::native_view(wrapped.bytes);
   FUZZ_CHECK(view);
   std::uint32_t count = 0;
   for (const SharedBytes& converted : *view) {
@@ -74,7 +74,7 @@ void check_stored_batch(ByteSpan bytes) {
   if (!batch::read_header(stored.span())) return;
   (void)batch::deliver_at_us(stored.span(), 0);
   (void)batch::message_id_hash(stored.span(), 0);
-  (void)batch::native_view(stored, {.nulls = false});
+  (void)batch::native_view(stored);
   (void)batch::kafka_view(stored.span());
   check_compaction(stored);
 }
@@ -84,8 +84,7 @@ void check_batch(ByteSpan produced) {
                                 .delays = {.max_delay_us = batch::DelayRules::kNoLimit}};
   const auto wrapped = batch::wrap_kafka_batch(produced, rules);
   if (!wrapped) return;
-  check_native_view(*wrapped, true);
-  check_native_view(*wrapped, false);
+  check_native_view(*wrapped);
   const ByteSpan stored = wrapped->bytes.span();
   const auto fetched = batch::kafka_view(stored);
   FUZZ_CHECK(fetched && fetched->size() == batch::kafka_view_bytes(wrapped->header));

@@ -132,12 +132,11 @@ void BrokerLoop::every_second() {
   tend_watched();
 }
 
-// The loops share half a generation, or a whole one without deltas, which bounds the replay of the
+// The loops share half a generation, which bounds the replay of the
 // node. Only batches count, so snapshots never cause more snapshots.
 void BrokerLoop::batch_stored(std::size_t bytes) {
   constexpr std::size_t kRowBytesPerBatch = 96;  // which also count toward a generation
-  const std::uint64_t shares =
-      (image_->feature_level >= FeatureLevel::kLongRunning ? 2ULL : 1ULL) * node_.config.cores;
+  const std::uint64_t shares = 2ULL * node_.config.cores;
   bytes_since_snapshots_ += bytes + kRowBytesPerBatch;
   if (bytes_since_snapshots_ * shares < node_.config.generation_bytes) return;
   bytes_since_snapshots_ = 0;
@@ -232,8 +231,7 @@ void BrokerLoop::check_access() {
 // An image holds only committed metadata, so a downgrade is impossible once it has this level.
 // Every loop calls this before it writes anything at that level.
 void BrokerLoop::upgrade_storage_format() {
-  if (const auto format = storage_format_of(image_->feature_level))
-    node_.shard->upgrade_format(*format);
+  node_.shard->upgrade_format(storage_format_of(image_->feature_level));
 }
 
 Status BrokerLoop::open_partitions(std::shared_ptr<const Image> image) {

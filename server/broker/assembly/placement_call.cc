@@ -19,10 +19,7 @@ void report_placement(CoreLoop& here, const PlacementQuery& query, Done<Placemen
 }  // namespace
 
 constexpr CallType<PlacementQuery, PlacementReport> kPlacementCall =
-    shared_call<CallId::kPlacement>({.level = FeatureLevel::kVisibleProblems,
-                                     .awaits_metadata = true,
-                                     .skips_offline = true,
-                                     .names_node = false},
-                                    report_placement);
+    shared_call<CallId::kPlacement>(
+        {.awaits_metadata = true, .skips_offline = true, .names_node = false}, report_placement);
 
 }  // namespace andyx::server

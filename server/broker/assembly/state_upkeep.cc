@@ -49,8 +49,8 @@ void StateUpkeep::report_partitions() {
     const Topic& topic = partition->topic();
     partition->limit_message_ids();
     if (partition->is_main() && partition->lost_messages().count() > 0)
-      losses.push_back(loss_problem(loop_.image(), topic, id, partition->index(),
-                                    partition->lost_messages().count()));
+      losses.push_back(
+          loss_problem(topic, id, partition->index(), partition->lost_messages().count()));
     if (!partition->is_main() || topic.internal()) continue;
     add_mirror_problems(*partition, mirrors);
     Largest& largest = tenants[topic.name.tenant];

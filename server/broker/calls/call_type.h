@@ -6,7 +6,6 @@
 
 #include "protocol/base/limits.h"
 #include "protocol/frame/frame_writer.h"
-#include "server/core/metadata/feature_level.h"
 #include "server/runtime/done.h"
 
 namespace andyx::protocol {
@@ -24,9 +23,6 @@ struct CallRules {
   std::uint32_t timeout_ms = limits::kNodeGatherMs;
   // For this long, errors that a failover causes lead to another attempt.
   std::uint32_t retry_ms = 0;
-  // Without these, a call to another node fails with kUnsupportedVersion and sends nothing.
-  std::uint64_t abilities = 0;
-  FeatureLevel level = FeatureLevel::kInitial;
   // If false, a lost response ends the call with an error that satisfies has_unknown_outcome().
   bool is_repeatable = true;
   // The other node first applies the metadata that the calling loop has.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <memory>
-#include <string>
 
 #include "server/broker/calls/broker_calls.h"
 #include "server/broker/loop/across_loops.h"
@@ -14,17 +13,6 @@ namespace {
 constexpr std::uint32_t kConfirmMs = 1'000;
 constexpr std::uint32_t kKnownWithinMs = 500;
 
-Status check_versions(const Responses<void>& confirmations) {
-  for (const auto& [node, confirmed] : confirmations) {
-    if (confirmed || confirmed.error().code != ErrorCode::kUnsupportedVersion) continue;
-    return fail(ErrorCode::kUnsupportedVersion,
-                "node " + std::to_string(node) +
-                    " runs an older version that does not support this operation",
-                "Upgrade all nodes of the cluster, then try again.");
-  }
-  return {};
-}
-
 void await_other_nodes(CoreLoop& here, Position version, std::uint32_t within_ms,
                        EachDone<void> done) {
   std::vector<NodeId> others;
@@ -32,7 +20,7 @@ void await_other_nodes(CoreLoop& here, Position version, std::uint32_t within_ms
     if (node.id != here.node_id()) others.push_back(node.id);
   }
   auto call = kAwaitCall;
-  call.rules = {.timeout_ms = within_ms, .abilities = kKnowsIdentities, .skips_offline = true};
+  call.rules = {.timeout_ms = within_ms, .skips_offline = true};
   ask_each(here, call, others, {version}, std::move(done));
 }
 
@@ -54,15 +42,6 @@ StatusDone when_all_know(CoreLoop& here, StatusDone done) {
     if (!changed) return done(std::move(changed));
     when_all_know(here, [done = std::move(done)]() mutable { done({}); });
   };
-}
-
-void propose_to_current(CoreLoop& here, Wish wish, StatusDone done) {
-  confirm_metadata(
-      here, 0,
-      [&here, wish = std::move(wish), done = std::move(done)](const Responses<void>& all) mutable {
-        if (auto good = check_versions(all); !good) return done(good);
-        here.node().controller->propose(std::move(wish), when_known(here, std::move(done)));
-      });
 }
 
 void propose(CoreLoop& here, Wish wish, StatusDone done) {

@@ -19,10 +19,6 @@ void when_all_know(CoreLoop& here, net::Task done);
 // Its outcome, told then; at once when it was refused.
 StatusDone when_all_know(CoreLoop& here, StatusDone done);
 
-// For what nodes of the first version would refuse, and then know other metadata than the rest:
-// kUnsupportedVersion while there is such a node. `done` when this loop knows the outcome.
-void propose_to_current(CoreLoop& here, Wish wish, StatusDone done);
-
 // Proposes a change that has no result. `done` is called on `here` when all nodes know the change,
 // or on the control loop if the controller rejects it.
 void propose(CoreLoop& here, Wish wish, StatusDone done);

@@ -71,7 +71,6 @@ Result<NodeId> PendingCall::find_node() const {
 }
 
 Status PendingCall::check_node(NodeId node) const {
-  ANDYX_TRY(require_feature_level(here_.image(), rules_.level, "this request to another node"));
   if (!rules_.skips_offline) return {};
   if (const auto record = here_.image().find_node(node); record && record->alive) return {};
   return fail(ErrorCode::kUnreachable, "it is offline", "Start the node, then try again.");
@@ -100,14 +99,14 @@ void PendingCall::send(NodeId node, Step step) {
     if (step == Step::kRequest) return write(builder);
     return kAwaitCall.write(builder, {here_.image().position});
   };
-  links->call_able(node, rules_.abilities, fill, timeout_ms,
-                   [self = shared_from_this(), node, step](const link::Reply& reply) {
-                     // Links also end their calls when they are destroyed, possibly on another
-                     // thread.
-                     if (!self->here_.net_loop().on_loop_thread()) return;
-                     if (reply) return self->receive(node, step, reply->frame);
-                     self->receive(node, step, std::unexpected<Error>(reply.error()));
-                   });
+  links->call(node, fill, timeout_ms,
+              [self = shared_from_this(), node, step](const link::Reply& reply) {
+                // Links also end their calls when they are destroyed, possibly on another
+                // thread.
+                if (!self->here_.net_loop().on_loop_thread()) return;
+                if (reply) return self->receive(node, step, reply->frame);
+                self->receive(node, step, std::unexpected<Error>(reply.error()));
+              });
 }
 
 void PendingCall::receive(NodeId node, Step step, const Result<const protocol::Frame*>& response) {

@@ -39,13 +39,12 @@ Result<Value> read_table_response(const protocol::Frame& frame) {
   return std::move(*value);
 }
 
-// Declares a new call. Set `rules.level` to the feature level of the release that adds it.
+// Declares a new call. Send it only at the feature level of the release that adds it.
 template <CallId id, typename Request, typename Response>
 constexpr CallType<Request, Response> shared_call(CallRules rules,
                                                   void (*serve)(CoreLoop&, const Request&,
                                                                 Done<Response>)) {
   rules.response = protocol::Body::CoordinatorReply;
-  rules.level = std::max(rules.level, FeatureLevel::kSecondFailure);
   return {rules, serve,
           [](flatbuffers::FlatBufferBuilder& builder, const Request& request) {
             return write_bytes_frame(builder, protocol::Body::NodeCall, table::to_bytes(request),

@@ -63,8 +63,8 @@ void DiskMover::run() {
     set_.forget_released();
     report_failures();
     planned_at_ = net::steady_now();
+    if (set_.is_single()) continue;
     const auto image = node_.controller->image();
-    if (set_.is_single() || image->feature_level < FeatureLevel::kLongRunning) continue;
     std::erase_if(failures_, [now = net::steady_now()](const auto& entry) {
       return now > entry.second.retry_at + kMaxMovePause;
     });

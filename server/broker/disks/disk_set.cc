@@ -261,14 +261,14 @@ std::optional<DiskIndex> DiskSet::best_disk(PartitionId id) const {
   return best;
 }
 
-bool DiskSet::claim(PartitionId id, bool may_choose, const std::function<void(ErrorCode)>& stored) {
+bool DiskSet::claim(PartitionId id, const std::function<void(ErrorCode)>& stored) {
   Lock lock(mutex_);
   released_.erase(id);
   const std::shared_ptr<Route> route = route_of(id);
   if (std::exchange(route->is_claimed, true)) return false;
   const DiskIndex before = route->disk, best = best_disk(id).value_or(before);
   ++states_[before].replicas;
-  if (!may_choose || best == before || id == moving_ || id == pinned_ || route->is_changing ||
+  if (best == before || id == moving_ || id == pinned_ || route->is_changing ||
       states_[before].is_offline())
     return false;
   // The replica counts on its new disk from now on, because the other loops choose at the same

@@ -118,9 +118,9 @@ class DiskSet {
 
   // ---- The life of a replica
 
-  // Counts the replica as open. If it has no data and `may_choose` is set, it gets the best disk.
+  // Counts the replica as open. If it has no data, it gets the best disk.
   // Returns true if that needs a new route; `stored` is then called on a thread of disk 0.
-  bool claim(PartitionId id, bool may_choose, const std::function<void(ErrorCode)>& stored);
+  bool claim(PartitionId id, const std::function<void(ErrorCode)>& stored);
   // The metadata no longer assigns the partition to this node.
   void release(PartitionId id);
   void release_unclaimed(const std::function<bool(PartitionId)>& is_kept);

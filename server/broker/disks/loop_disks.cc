@@ -107,8 +107,7 @@ Status LoopDisks::claim(TopicId topic, const PartitionRecord& record) {
       (*held)->cursors.release();
     });
   };
-  // After a downgrade, an older version would not find the replicas on other disks.
-  if (set_->claim(id, loop_.image().feature_level >= FeatureLevel::kLongRunning, on_stored)) {
+  if (set_->claim(id, on_stored)) {
     *held = &of(id);
     (*held)->messages.hold();
     (*held)->cursors.hold();
@@ -310,8 +309,7 @@ void LoopDisks::restore_replicas() {
       replica.was_last = true;
       if (!accepts_loss) continue;
     }
-    if (!replica.is_loss_noted && is_only_complete_replica(record, self) &&
-        image.feature_level >= NoteGivenUpCommand::kLevel) {
+    if (!replica.is_loss_noted && is_only_complete_replica(record, self)) {
       replica.is_busy = true;
       note_loss(id, replica.topic);
     } else if (is_counted_on(record, replica) && record.replicas.size() > 1) {

@@ -47,8 +47,6 @@ void GroupCoordinator::follow_topics() {
   if (std::exchange(followed_position_, image.position) == image.position) return;
   if (table_.catalog() == nullptr || table_.catalog()->position() < image.position)
     table_.set_catalog(std::make_shared<const ImageCatalog>(loop_.image_pointer()));
-  if (image.feature_level >= FeatureLevel::kLongRunning) table_.allow_large_groups();
-  if (image.feature_level >= FeatureLevel::kSecondFailure) table_.store_tombstones();
   const std::uint64_t version = topics_version_of(image),
                       deleted = image.next_topic_id - image.topics.size();
   if (std::exchange(topics_version_, version) != version) table_.topics_changed();

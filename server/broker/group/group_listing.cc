@@ -61,8 +61,6 @@ class GroupCollection : public std::enable_shared_from_this<GroupCollection> {
             self->receive(std::move(read), std::move(page));
           });
     }
-    // A coordinator of an earlier version ignores the cursor, and lists all of its groups.
-    if (read.request.query.since && !page->cursor) page->is_reset = true;
     read.request.query.since = page->cursor;
     const bool more = page->more && !page->groups.empty() && !read.only_one_page;
     if (more && !page->cursor) read.request.after = page->groups.back().key;

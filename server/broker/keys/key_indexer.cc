@@ -18,24 +18,17 @@ namespace andyx::server {
 KeyIndexer::KeyIndexer(PartitionLog& partition, PartitionKeys& owner)
     : partition_(partition),
       owner_(owner),
-      tail_memory_(partition.loop().node().memory.charge(MemoryKind::kKeys)) {}
+      tail_memory_(partition.loop().node().memory.charge(MemoryKind::kKeys)),
+      redriven_until_us_(redriven_keys_until_us(partition.loop().image())) {}
 
 bool KeyIndexer::is_enabled() const { return partition_.topic().effective.key_index; }
-
-// The time changes only with the feature level, and is needed for every batch.
-TimeUs KeyIndexer::redriven_until_us() const {
-  const Image& image = partition_.loop().image();
-  if (std::exchange(known_level_, image.feature_level) != image.feature_level)
-    redriven_until_us_ = redriven_keys_until_us(image);
-  return redriven_until_us_;
-}
 
 KeyPlacement KeyIndexer::placement() const {
   const Topic& topic = partition_.topic();
   const auto partitions = static_cast<std::uint32_t>(topic.partitions().size());
-  if (partitions == 1) return {.redriven_until_us = redriven_until_us()};
+  if (partitions == 1) return {.redriven_until_us = redriven_until_us_};
   return {partition_.index(), partitions, batch::Partitioner{topic.effective.partitioner},
-          core_.head().misfits, redriven_until_us()};
+          core_.head().misfits, redriven_until_us_};
 }
 
 IndexedLog KeyIndexer::log() const {

@@ -10,7 +10,6 @@
 #include "server/base/memory_budget.h"
 #include "server/broker/loop/watched_work.h"
 #include "server/core/keys/indexer_core.h"
-#include "server/core/metadata/feature_level.h"
 
 namespace andyx::server {
 
@@ -44,7 +43,6 @@ class KeyIndexer {
 
  private:
   bool is_enabled() const;
-  TimeUs redriven_until_us() const;
   IndexedLog log() const;
   IndexProgress progress() const;
   void start(std::unique_ptr<IndexStep> step);
@@ -54,9 +52,8 @@ class KeyIndexer {
   PartitionKeys& owner_;
   IndexerCore core_;
   MemoryCharge tail_memory_;
-  std::uint64_t build_started_ms_ = 0;                         // 0: no build is in progress
-  mutable FeatureLevel known_level_ = FeatureLevel::kInitial;  // no index has this level
-  mutable TimeUs redriven_until_us_ = 0;
+  std::uint64_t build_started_ms_ = 0;  // 0: no build is in progress
+  const TimeUs redriven_until_us_;      // It is final before a node serves.
   WatchedWork watched_;
   std::shared_ptr<bool> pause_;  // null unless a step waits for the background budget
   bool is_stepping_ = false;

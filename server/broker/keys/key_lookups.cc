@@ -228,10 +228,7 @@ Status KeyLookups::check_known_from(Offset offset) const {
         "Repair the object store, or write the key again without a condition. If the objects are lost, purge the partition up to that offset.");
   }
   const Offset lost_to = std::max(index.head().lost_to, index.tail().lost_to());
-  // Below that level, the operator could not accept the loss.
-  if (offset >= lost_to || partition_.is_loss_accepted() ||
-      partition_.loop().image().feature_level < FeatureLevel::kVisibleProblems)
-    return {};
+  if (offset >= lost_to || partition_.is_loss_accepted()) return {};
   return fail(
       ErrorCode::kCorrupt,
       fmt::format("{}: the key may have a message below offset {} that was lost on all replicas",

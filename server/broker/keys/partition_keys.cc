@@ -240,10 +240,7 @@ void PartitionKeys::close() {
 }
 
 void PartitionKeys::expire_below(Offset offset) {
-  // An older main would bring the keys back.
-  if (offset <= lookups_.start() ||
-      partition_.loop().image().feature_level < FeatureLevel::kVisibleProblems)
-    return;
+  if (offset <= lookups_.start()) return;
   lookups_.expire_below(offset);
   if (!watchers_.empty()) next_expiry_ms_ = 0;
 }

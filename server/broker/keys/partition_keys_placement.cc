@@ -73,9 +73,7 @@ void PartitionKeys::report_placement(const PlacementQuery& query, Done<Placement
 // Returns whether it needs another call.
 bool PartitionKeys::update_misplaced(bool is_for_request) {
   if (!misplaced_) return false;
-  if (!indexer_.core().has_index() ||
-      partition_.loop().image().feature_level < kPlacementCall.rules.level)
-    return true;
+  if (!indexer_.core().has_index()) return true;
   if (!indexer_.core().head().may_be_elsewhere) misplaced_->found_clean_before();
   if (partition_.serving() && misplaced_messages() > 0)
     misplaced_->found_misplaced_in(partition_.index());
@@ -95,9 +93,7 @@ void PartitionKeys::release_misplaced() {
 void PartitionKeys::find_if_placed(const std::shared_ptr<KeyLookup>& lookup,
                                    std::uint64_t until_ms) {
   constexpr std::uint64_t kAwaitSurveyMs = 1'000;
-  if (!misplaced_ || lookup->keys.empty() || !partition_.serving() ||
-      partition_.loop().image().feature_level < kPlacementCall.rules.level)
-    return lookups_.find(lookup);
+  if (!misplaced_ || lookup->keys.empty() || !partition_.serving()) return lookups_.find(lookup);
   if (update_misplaced(true)) partition_.watch();
   if (misplaced_->is_clean()) return lookups_.find(lookup);
   if (misplaced_->is_known()) {

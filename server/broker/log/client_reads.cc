@@ -49,7 +49,7 @@ void ClientReads::proceed(Reading reading) {
     reading.heal_until_ms = loop_.net_loop().now_ms() + PartitionReader::kReadHealsWithinMs;
   const Offset next = reading.next;
   const Request request = reading.request;
-  auto pieces = reader_.cached_native_run(next, request.max_bytes, request.consecutive);
+  auto pieces = reader_.cached_native_run(next, request.max_bytes);
   LoopCounters& counters = loop_.counters();
   ++(pieces.empty() ? counters.stored_reads : counters.cached_reads);
   if (!pieces.empty()) return respond(std::move(reading), pieces);
@@ -60,11 +60,7 @@ void ClientReads::proceed(Reading reading) {
   };
   if (!reader_.is_only_on_disk(next, LogView::kNative))
     return reader_.read_native(next, request.max_bytes, std::move(read));
-  // A client that needs consecutive offsets may get only one message per response, so read ahead
-  // for its next requests.
-  const bool in_pieces = request.consecutive && has_gaps_;
-  reader_.read_ahead().read(next, request.max_bytes, LogView::kNative,
-                            {.eager = in_pieces, .consecutive = in_pieces}, std::move(read));
+  reader_.read_ahead().read(next, request.max_bytes, LogView::kNative, {}, std::move(read));
 }
 
 void ClientReads::wait_for_messages(Reading reading) {
@@ -110,13 +106,8 @@ void ClientReads::respond(Reading reading, const batch::Runs& pieces) {
       lost_from = std::min(lost_from, next);
     } else if (header.lost() || lost_from != kNoOffset) {
       break;
-    } else if (header.is_gap()) {
-      has_gaps_ = true;
-    } else {
-      if (!batches.empty() && (bytes + piece.size() > request.max_bytes ||
-                               (request.consecutive && next != messages_end))) {
-        break;
-      }
+    } else if (!header.is_gap()) {
+      if (!batches.empty() && bytes + piece.size() > request.max_bytes) break;
       bytes += piece.size();
       messages_end = header.end_offset();
       batches.push_back(piece);

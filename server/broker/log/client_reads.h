@@ -36,7 +36,6 @@ class ClientReads {
     std::size_t max_bytes = 0;
     std::uint64_t deadline_ms = 0;  // long poll until then; 0: answer at once
     MainEpoch epoch = 0;            // as the client knows it; 0: any
-    bool consecutive = false;       // see ReadRequest
     bool browsing = false;
   };
   void read(const Request& request, Done<BatchesRead> done);
@@ -91,7 +90,6 @@ class ClientReads {
   // The latest range that was found to have no messages. Without it, a client that polls at the end
   // would read an aborted transaction again with each request.
   Offset empty_from_ = 0, empty_to_ = 0;
-  bool has_gaps_ = false;
 };
 
 }  // namespace andyx::server

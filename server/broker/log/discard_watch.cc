@@ -122,7 +122,6 @@ void DiscardWatch::note_acks_main() {
   // The partition's own copy of its topic is not replaced when only that record changes.
   const auto topic = loop.image().find_topic(partition_.topic_id());
   if (topic && loop.node().replication != nullptr &&
-      loop.image().feature_level >= FeatureLevel::kVersion070 &&
       is_acks_main_note_due(*topic, net::wall_time_us()))
     loop.node().replication->report_acks_main(partition_.topic_id());
 }
@@ -170,8 +169,7 @@ void DiscardWatch::send_reports() {
   for (const DiscardedRange& range : waiting.ranges()) {
     if (range.epoch == 0 || record->discarded.covers(range)) continue;
     unrecorded_.add(range);
-    if (image.feature_level >= FeatureLevel::kSafeDefaults)
-      control->report_discarded(partition_.topic_id(), partition_.index(), range);
+    control->report_discarded(partition_.topic_id(), partition_.index(), range);
   }
   if (unrecorded_.ranges().empty()) return;
   retrying_ = std::make_shared<bool>();

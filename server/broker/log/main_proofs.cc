@@ -79,9 +79,7 @@ void MainProofs::limit_time(const RoundPtr& round) {
 }
 
 void MainProofs::start(const RoundPtr& round) {
-  // An older controller does not know the catch-up, so the lease has to do until it is upgraded.
-  round->awaits_catch_up = loop_.node().controller != nullptr &&
-                           loop_.image().feature_level >= FeatureLevel::kLongRunning;
+  round->awaits_catch_up = loop_.node().controller != nullptr;
   const bool has_lease = holds_lease(loop_);
   if (has_lease && !round->awaits_catch_up) return finish_all(round, true);
   limit_time(round);

@@ -47,11 +47,9 @@ void PartitionLog::produce_unchecked(AppendRequest request, MemoryCharge memory,
                          request.is_streamed ? Awaited::kByStream : Awaited::kYes);
 }
 
-// Earlier versions rely on append times that never fall.
 TimeUs PartitionLog::read_clock() {
   const TimeUs now_us = net::wall_time_us();
-  if (now_us < core_.last_append_time_us() && loop_.node().clock.is_trusted &&
-      loop_.image().feature_level >= FeatureLevel::kLongRunning)
+  if (now_us < core_.last_append_time_us() && loop_.node().clock.is_trusted)
     core_.follow_clock(now_us);
   return now_us;
 }
@@ -135,8 +133,6 @@ Status check_serving(const PartitionLog& partition, MainEpoch epoch) {
 }
 
 std::uint64_t PartitionLog::history_in(MainEpoch epoch) const {
-  // An older node would reject the ETags that contain it.
-  if (loop_.image().feature_level < FeatureLevel::kVisibleProblems) return 0;
   return history_of_version(loop_.image().cluster_id, topic_id_, epoch);
 }
 

@@ -108,8 +108,7 @@ SharedBytes PartitionReader::cached_visible(Offset offset) {
 }
 
 // Leading gaps do not end the run, so a caller that skips them does not need a second call.
-batch::Runs PartitionReader::cached_native_run(Offset offset, std::size_t max_bytes,
-                                               bool consecutive) {
+batch::Runs PartitionReader::cached_native_run(Offset offset, std::size_t max_bytes) {
   batch::Runs pieces;
   std::size_t bytes = 0;
   for (const Offset stable = core_.stable_offset(); offset < stable;) {
@@ -120,7 +119,6 @@ batch::Runs PartitionReader::cached_native_run(Offset offset, std::size_t max_by
     if (!is_gap) bytes += piece.size();
     offset = stored_header(piece).end_offset();
     pieces.push_back(piece);
-    if (is_gap && bytes > 0 && consecutive) break;
   }
   return pieces;
 }

@@ -176,8 +176,7 @@ class PartitionReader {
 
   // Returns nothing if storage must be read to tell.
   std::optional<bool> is_aborted(const SharedBytes& stored);
-  // With `consecutive`, the run ends with its first gap after a batch.
-  batch::Runs cached_native_run(Offset offset, std::size_t max_bytes, bool consecutive);
+  batch::Runs cached_native_run(Offset offset, std::size_t max_bytes);
   SharedBytes view_of(const CachedBatch& cached, Offset offset);
   void read_native(Offset offset, std::size_t max_bytes, RunRead done);
   void convert_cached(const CachedBatch& cached, RunRead done);

@@ -85,12 +85,6 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
   if (!partition_.is_main()) return waiter.fail(partition_.not_main());
   if (acks == protocol::Acks::main && !header.is_kafka() && may_be_superseded())
     return waiter.fail(partition_.not_main());
-  if (header.is_extended()) {
-    const Status usable = require_feature_level(
-        partition_.loop().image(), FeatureLevel::kSafeDefaults,
-        header.is_kafka() ? "a Kafka record batch" : "a message with a null value");
-    if (!usable) return waiter.fail(usable.error());
-  }
   if (auto open = check_fence(partition_.topic().fences, header); !open)
     return waiter.fail({.code = open.error().code,
                         .message = partition_.describe() + ": " + open.error().message,
@@ -259,9 +253,6 @@ void ProduceQueue::append_internal(SharedBytes batch, StatusDone stored) {
 
 void ProduceQueue::append_marker(const TransactionMarker& marker, StatusDone stored) {
   if (!partition_.is_main()) return stored(std::unexpected(partition_.not_main()));
-  const Status usable = require_feature_level(partition_.loop().image(),
-                                              FeatureLevel::kSafeDefaults, "a transaction marker");
-  if (!usable) return stored(usable);
   const Participant& transactions = core_.producers().transactions();
   if (const auto checked = transactions.check_marker(marker)) {
     // If all batches of the transaction were rejected, a marker would only move the end of a

@@ -29,7 +29,7 @@ class ProduceQueue {
   // `batch` is verified and is the caller's only use of those bytes: they are patched in place.
   // `epoch`: as the client knows it; 0: any. `may_overtake` applies to Kafka batches: an earlier
   // batch of this producer is under way or was rejected, so an unknown producer must begin at
-  // sequence 0 (kOutOfSequence otherwise). Extended batches need the feature level of 0.3.0.
+  // sequence 0 (kOutOfSequence otherwise).
   // With `must_be_repeat`, a batch for which is_new() is true is rejected.
   void produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch, protocol::Acks acks,
                AppendDone done, Acknowledged newest_ack = {}, MemoryCharge memory = {},

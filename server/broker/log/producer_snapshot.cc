@@ -273,8 +273,7 @@ void ProducerSnapshot::delete_without_snapshot() {
   const Offset start = std::exchange(pending_start_, 0);
   Stored next = stored_;
   std::vector<storage::StatePut> puts;
-  if (!writing_ && !core_.failed() && may_write_deltas() && next.skipped.empty() &&
-      start <= core_.end_offset())
+  if (!writing_ && !core_.failed() && next.skipped.empty() && start <= core_.end_offset())
     next.checkpoints.add(partition_.id(), core_.producers(), start, start, puts);
   if (puts.empty()) {
     partition_.shorten_log(start);
@@ -304,10 +303,6 @@ void ProducerSnapshot::rolled_back(Offset from) {
 
 // ---- Writing ----
 
-bool ProducerSnapshot::may_write_deltas() const {
-  return partition_.loop().image().feature_level >= FeatureLevel::kLongRunning;
-}
-
 // Compares the deltas with an estimate of a full snapshot. The factor bounds both what recovery
 // reads and the share of the writes that repeats idle producers.
 bool ProducerSnapshot::is_mostly_obsolete() const {
@@ -323,12 +318,8 @@ void ProducerSnapshot::advance() {
   if (closed_ || writing_ || core_.failed() || partition_.messages().cutting()) return;
   if (stored_.covered == core_.end_offset() && !has_only_expired_) requested_ = false;
   if (requested_ && !captured_) {
-    // The replay may have skipped a corrupt range. The older encoding would hide that from the next
-    // replay, and the repair would then ignore the transactions that begin in the range.
-    const bool is_corrupt = partition_.transactions().log_has_corrupt_range();
-    if (is_corrupt && !may_write_deltas()) return retry_later(ErrorCode::kCorrupt);
     requested_ = has_only_expired_ = false;
-    captured_ = capture(is_corrupt);
+    captured_ = capture(partition_.transactions().log_has_corrupt_range());
   }
   if (captured_ && captured_->next.covered <= core_.committed_offset()) write(*captured_);
 }
@@ -379,15 +370,14 @@ ProducerSnapshot::Captured ProducerSnapshot::capture(bool is_corrupt) {
 
   if (partition_.loop().node().clock.is_trusted && std::exchange(changed_, false))
     table.evict_idle(net::wall_time_us());
-  if (!may_write_deltas() || is_mostly_obsolete()) table.discard_changes();
+  if (is_mostly_obsolete()) table.discard_changes();
   const bool is_full = !table.tracks_changes();
-  const auto bytes = may_write_deltas() ? table.take_delta(end) : table.encode(end);
+  const auto bytes = table.take_delta(end);
   if (is_full) delete_producer_deltas(id, next.deltas, puts);
   puts.push_back({storage::Table::kCursor,
                   is_full ? producer_snapshot_key(id) : producer_delta_key(id, next.deltas),
                   std::string(bytes.begin(), bytes.end())});
   next.add(end, is_full, bytes.size());
-  if (!may_write_deltas()) return captured;
 
   next.ids.update(id, core_.dedup(), end, puts);
   if (is_checkpoint_due(next)) {

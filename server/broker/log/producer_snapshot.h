@@ -2,8 +2,7 @@
 // of the log, which recovery replays.
 //
 // The state is captured at the end of the log, where it is exact, and is written once that offset
-// is committed, so that a failover does not invalidate it. Below FeatureLevel::kLongRunning, every
-// snapshot is a full one in the older encoding. From that level on, the same write also stores the
+// is committed, so that a failover does not invalidate it. The same write also stores the
 // new message ids, and sometimes a checkpoint.
 //
 // Thread: the partition's loop. Owned by PartitionLog. The static functions block, on any thread.
@@ -92,7 +91,6 @@ class ProducerSnapshot {
     std::vector<storage::StatePut> puts{};
   };
 
-  bool may_write_deltas() const;
   bool is_mostly_obsolete() const;
   void delete_without_snapshot();
   void advance();

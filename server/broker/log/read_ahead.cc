@@ -20,8 +20,7 @@ constexpr std::uint64_t kCheckWindowsMs = 250;
 std::size_t window_pool_bytes(const MemoryGate& gate) { return gate.limit_bytes() / 8; }
 
 // Works like Runs::from() for LogView::kNative, in which gaps do not count toward the size.
-batch::Runs native_batches_from(const batch::Runs& all, Offset offset, std::size_t max_bytes,
-                                bool consecutive) {
+batch::Runs native_batches_from(const batch::Runs& all, Offset offset, std::size_t max_bytes) {
   batch::Runs taken;
   std::size_t bytes = 0;
   for (const SharedBytes& piece : all) {
@@ -30,7 +29,6 @@ batch::Runs native_batches_from(const batch::Runs& all, Offset offset, std::size
     if (!is_gap && bytes > 0 && bytes + piece.size() > max_bytes) break;
     if (!is_gap) bytes += piece.size();
     taken.push_back(piece);
-    if (is_gap && bytes > 0 && consecutive) break;
   }
   return taken;
 }
@@ -40,7 +38,7 @@ batch::Runs native_batches_from(const batch::Runs& all, Offset offset, std::size
 void ReadAhead::read(Offset offset, std::size_t max_bytes, LogView view,
                      const ReadAheadOptions& options, RunRead done) {
   // The cache of chunks prefetches tiered batches. A window that is dropped would waste downloads.
-  const bool needs_window = options.consecutive || !reader_.tiered().holds(offset);
+  const bool needs_window = !reader_.tiered().holds(offset);
   WindowPtr window = needs_window ? find(offset, view) : nullptr;
   if (!window && needs_window && !options.once) window = open(offset, max_bytes, view);
   if (!window) return reader_.read_log(offset, max_bytes, view, std::move(done));
@@ -195,11 +193,9 @@ LogRun ReadAhead::next_run(Window& window, const Wanted& wanted) {
   // A run without gaps needs no visit of its batches.
   const bool may_have_gaps =
       window.view == LogView::kNative &&
-      (wanted.options.consecutive ||
-       all.from(wanted.offset, std::max(wanted.max_bytes, all.front().size()) + batch::kHeaderBytes)
-           .has(batch::Trait::kNotNative));
-  LogRun run{.batches = may_have_gaps ? native_batches_from(all, wanted.offset, wanted.max_bytes,
-                                                            wanted.options.consecutive)
+      all.from(wanted.offset, std::max(wanted.max_bytes, all.front().size()) + batch::kHeaderBytes)
+          .has(batch::Trait::kNotNative);
+  LogRun run{.batches = may_have_gaps ? native_batches_from(all, wanted.offset, wanted.max_bytes)
                                       : all.from(wanted.offset, wanted.max_bytes)};
   assert(!run.batches.empty());
   window.next = run.batches.end_offset();

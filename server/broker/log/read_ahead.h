@@ -56,9 +56,6 @@ struct ReadAheadOptions {
   std::size_t ahead_bytes = kMaxAheadBytes;
   bool eager = false;       // reads ahead from the first request on, instead of the second
   bool may_repeat = false;  // even the first response is kept, because only a part may be used
-  // A run of LogView::kNative ends with its first gap after a batch, for clients that accept only
-  // consecutive offsets.
-  bool consecutive = false;
   // The reader will not return soon. It uses an existing window, but nothing is kept or read for
   // it.
   bool once = false;

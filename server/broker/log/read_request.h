@@ -24,8 +24,7 @@ struct ReadRequest {
   std::size_t max_bytes = 0;      // about; at least one batch where there is one
   std::uint32_t max_wait_ms = 0;  // for messages, where there are none yet; bounded
   MainEpoch epoch = 0;            // as the client knows it; 0: any
-  bool consecutive = false;  // the client rejects a response that skips offsets between batches
-  bool browsing = false;     // it does not count as traffic
+  bool browsing = false;          // it does not count as traffic
 };
 
 struct BatchesRead {

@@ -1,4 +1,4 @@
-// The keys of the rows that are written with producer snapshots from FeatureLevel::kLongRunning on.
+// The keys of the rows that are written with producer snapshots.
 // They follow the deltas under the same prefix, so one scan finds all rows to delete. Any thread.
 #pragma once
 

@@ -8,8 +8,6 @@
 namespace andyx::server {
 
 void MetadataCatchUp::request(StatusDone done) {
-  // There are no schemas below this level, and an older controller would not know the request.
-  if (loop_.image().feature_level < FeatureLevel::kLongRunning) return done({});
   waiting_.push_back(std::move(done));
   if (!round_) start();
 }

@@ -17,7 +17,6 @@ class MetadataCatchUp {
   explicit MetadataCatchUp(CoreLoop& loop) : loop_(loop) {}
 
   // Calls `done` on the loop, with kOverloaded if no controller responds within a few seconds.
-  // Below feature level 2, it succeeds immediately without having checked anything.
   void request(StatusDone done);
   // Drops the calls that wait, after all loops have stopped.
   void release() {

@@ -344,7 +344,7 @@ void Healing::ask(Wound& wound, NodeId node) {
   };
   if (loop_.links() == nullptr)
     return done(fail(ErrorCode::kUnreachable, "this node has no connections to other nodes"));
-  loop_.links()->call_able(node, kReadsCopies, question, kAnswerMs, std::move(done));
+  loop_.links()->call(node, question, kAnswerMs, std::move(done));
 }
 
 bool Healing::ask_store(Wound& wound, Partition& copy) {

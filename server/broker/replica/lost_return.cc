@@ -194,8 +194,7 @@ Status return_originals(storage::StorageShard& shard, PartitionId id, LostMessag
 
 // The subject is the partition's id, so that accepting this loss never hides one in a later topic
 // with the same name.
-Problem loss_problem(const Image& image, const Topic& topic, PartitionId id, std::uint32_t index,
-                     std::uint64_t count) {
+Problem loss_problem(const Topic& topic, PartitionId id, std::uint32_t index, std::uint64_t count) {
   Problem loss(problems::kMessagesLost, "partition " + std::to_string(index) + " of topic " +
                                             std::string(short_topic_name(topic.name.path())) +
                                             " has lost " + count_text(count, "message") +
@@ -203,7 +202,7 @@ Problem loss_problem(const Image& image, const Topic& topic, PartitionId id, std
   loss.set_topic(topic);
   loss.subject = std::to_string(id);
   loss.messages = count;
-  loss.is_error = image.feature_level >= MuteProblemsCommand::kLevel;
+  loss.is_error = true;
   loss.partitions = {index};
   return loss;
 }

@@ -14,8 +14,7 @@
 namespace andyx::server {
 
 // Returns the problem that reports a partition's lost messages. Does not block.
-Problem loss_problem(const Image& image, const Topic& topic, PartitionId id, std::uint32_t index,
-                     std::uint64_t count);
+Problem loss_problem(const Topic& topic, PartitionId id, std::uint32_t index, std::uint64_t count);
 
 // Call it only for the only replica. Updates `lost` and its row. What an error leaves is
 // consistent. The partitions that a loop opens for one `image`, as at a start, share a time limit.

@@ -26,7 +26,7 @@ Problem mirror_gap_problem(Partition& partition, const MirrorGaps& gaps) {
   Problem gap = mirror_problem(problems::kMirrorGap, partition, "has a gap", gaps.text());
   gap.subject = std::to_string(partition.id());
   gap.messages = gaps.count();
-  gap.is_error = partition.loop().image().feature_level >= MuteProblemsCommand::kLevel;
+  gap.is_error = true;
   return gap;
 }
 

@@ -61,8 +61,7 @@ batch::DelayRules MirrorQueue::delay_rules() const {
   const Image& image = partition_.loop().image();
   const Topic& topic = partition_.topic();
   batch::DelayRules rules{.now_us = net::wall_time_us()};
-  if (image.feature_level >= FeatureLevel::kVisibleProblems &&
-      !topic.effective.compaction.enabled())
+  if (!topic.effective.compaction.enabled())
     rules.max_delay_us = static_cast<TimeUs>(limits::kMaxDeliverAheadMs) * 1'000;
   // The effective settings have no retention while the topic is read-only.
   const auto retention = find_retention(image, LevelPath::of(topic.name));

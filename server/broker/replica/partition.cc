@@ -80,7 +80,7 @@ void read_lost_again(CoreLoop& loop, const Topic& topic, const PartitionRecord& 
   // object store knows how far it has come.
   if (before == 0 || may_have_remote_messages(topic)) return;
   // After accepting the loss, the operator may have published the messages again.
-  const Problem loss = loss_problem(loop.image(), topic, record.partition_id, record.index, before);
+  const Problem loss = loss_problem(topic, record.partition_id, record.index, before);
   if (find_mute(loop.image(), loss.id()).accepted_messages != 0) return;
   if (const Status read =
           return_lost_messages(*node.shard, loop.image_pointer(), record.partition_id, lost);
@@ -146,7 +146,7 @@ Result<std::shared_ptr<Partition>> Partition::open(LoopReplicas& owner, LoopSubs
       if (index && index->head.seed != 0) partition->keys();
     }
   }
-  // The metadata learns of a copy only at feature level 5, and only if there is a controller.
+  // The metadata learns of a copy only if there is a controller.
   if (topic->effective.key_index) {
     const auto copied_back_us = read_copied_back_us(shard);
     ANDYX_TRY(copied_back_us);
@@ -197,7 +197,7 @@ bool Partition::is_key_index_behind() const {
 }
 
 bool Partition::is_loss_accepted() const {
-  const Problem loss = loss_problem(loop_.image(), *topic_, id_, index_, lost_messages_.count());
+  const Problem loss = loss_problem(*topic_, id_, index_, lost_messages_.count());
   // A replica that was added later may have counted fewer messages.
   return find_mute(loop_.image(), loss.id()).accepted_messages >=
          std::max<std::uint64_t>(loss.messages, 1);
@@ -281,10 +281,6 @@ void Partition::write(const batch::Header& header, SharedBytes batch,
   }
   std::vector<storage::LogAppend> appends;
   appends.push_back({data_log(id_), std::move(batch)});
-  if (!format_upgraded_ && loop_.image().feature_level >= FeatureLevel::kSafeDefaults) {
-    loop_.node().shard->upgrade_format(storage::Format::kKafkaBatches);
-    format_upgraded_ = true;
-  }
   write_begins();
   // Offset commits, like acknowledgements, continue while a full disk rejects messages.
   WriteQueue& queue = internal_ ? cursor_writes() : writes();

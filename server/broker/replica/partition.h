@@ -183,7 +183,6 @@ class Partition final : public SubscribedLog, private CompactionLimits {
   WatchedWork watched_move_;
   NodeId moving_to_ = 0;
   Offset least_move_lag_ = kNoOffset;
-  bool format_upgraded_ = false;
   bool freed_ = false, offline_ = false;
 };
 

@@ -15,7 +15,6 @@ namespace {
 constexpr std::uint64_t kMaxHandOverMs = 10'000;
 constexpr std::uint32_t kEpochEndTimeoutMs = 2'000;
 
-// A node of version 0.3.0 or earlier leaves the field out, which confirms nothing.
 Result<Offset> epoch_end_of(const Result<NodeFrame>& response) {
   if (!response) return std::unexpected(response.error());
   const auto* body = response->frame->body_as_ReplicaReadReply();

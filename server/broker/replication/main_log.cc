@@ -44,7 +44,6 @@ void MainLog::begin(const ReplicationRecord& record) {
   const FailureTimeout timeout = node.config.failure_timeout;
   MainOptions options = options_;
   options.holds_commit_notices = true;
-  options.syncs_epochs = loop_.image().feature_level >= FeatureLevel::kVersion070;
   options.session_ms = timeout.scale(options.session_ms);
   options.max_lag_ms = timeout.scale(options.max_lag_ms);
   options.join_lag_ms = timeout.scale(options.join_lag_ms);

@@ -67,10 +67,10 @@ void TakeOver::read() {
                                                  copy.epochs.last_epoch()));
   };
   for (const NodeId node : others_) {
-    loop_.links()->call_able(node, kGivesTails, question, kTailPatienceMs,
-                             [self = weak_from_this()](const Result<NodeFrame>& answer) {
-                               if (const auto here = self.lock()) here->answered(answer);
-                             });
+    loop_.links()->call(node, question, kTailPatienceMs,
+                        [self = weak_from_this()](const Result<NodeFrame>& answer) {
+                          if (const auto here = self.lock()) here->answered(answer);
+                        });
   }
 }
 

@@ -69,8 +69,6 @@ class SessionEvents {
   virtual void end(const Error& reason) = 0;
 
   DeliveryGate gate;
-  // If false, null payloads and null header values are delivered as empty ones.
-  std::atomic<bool> reads_nulls{true};
 };
 
 }  // namespace andyx::server

@@ -25,8 +25,6 @@ void Cancellations::restore(std::span<const CursorChange> changes) {
 Status Cancellations::check_request(Offset offset) const {
   constexpr std::uint32_t kMaxRequests = 10'000;
   ANDYX_TRY(check_serving(partition_, 0));
-  ANDYX_TRY(require_feature_level(partition_.loop().image(), FeatureLevel::kSecondFailure,
-                                  "cancelling a message"));
   ANDYX_TRY(check_active(partition_.topic()));
   // A repeated request must learn the outcome of the first, whatever has changed since.
   if (!core_.cancelled().contains(offset)) {
@@ -145,7 +143,6 @@ Status Cancellations::mark(Offset from, BatchesRead& read) const {
 }
 
 void Cancellations::add_state(std::vector<CursorChange>& out) {
-  if (partition_.loop().image().feature_level < FeatureLevel::kSecondFailure) return;
   core_.add_state(partition_.core().epoch(), out);
 }
 

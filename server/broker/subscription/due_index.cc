@@ -155,8 +155,6 @@ void DueIndex::cancelled(DueKey row) {
 }
 
 Offset DueIndex::oldest_pending() const {
-  // Older versions expect the message of every row on the local disk, also after a restore.
-  if (loop_.image().feature_level < FeatureLevel::kVisibleProblems) return oldest_delayed();
   Offset oldest = summary_.oldest_pending(partition_.core().start_offset());
   if (!summary_.complete() || oldest == kNoOffset) return oldest;
   const Offset end = oldest + (Offset{1} << DueSummary::kLeastBlockBits);

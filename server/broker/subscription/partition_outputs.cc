@@ -99,7 +99,7 @@ void PartitionOutputs::report_outputs() {
   next_report_ms_ = now_ms + kRetryOutputsMs;
   // The partition's own copy of its topic is not replaced when only that record changes.
   const auto topic = loop.image().find_topic(partition_.topic_id());
-  if (topic && loop.image().feature_level >= FeatureLevel::kVersion070 && !has_had_outputs(*topic))
+  if (topic && !has_had_outputs(*topic))
     loop.node().replication->report_outputs(partition_.topic_id());
 }
 

@@ -17,7 +17,6 @@
 #include "server/core/base/redrive_producer.h"
 #include "server/core/batch/gaps_and_markers.h"
 #include "server/core/batch/open_batch.h"
-#include "server/core/batch/views.h"
 #include "server/core/cluster/problem_kinds.h"
 #include "server/core/metadata/subscription_rules.h"
 #include "server/core/subscription/credit.h"
@@ -571,22 +570,6 @@ bool is_worth_slicing(const batch::Header& header, std::uint64_t messages, std::
          header.size_bytes;
 }
 
-// Returns whether the batch has to be rebuilt without nulls for this consumer.
-bool must_remove_nulls(const batch::Header& header, const SessionEvents& to) {
-  return header.has_nulls() && !to.reads_nulls.load(std::memory_order_relaxed);
-}
-
-Status add_to_frame(Outgoing& out, const SharedBytes& bytes, bool remove_nulls) {
-  if (!remove_nulls) {
-    out.add_batch(bytes);
-    return {};
-  }
-  auto view = batch::native_view(bytes, {.nulls = false});
-  if (!view) return std::unexpected(std::move(view.error()));
-  for (const SharedBytes& piece : *view) out.add_batch(piece);
-  return {};
-}
-
 constexpr std::size_t kReadAheadBytes = 1 * limits::kMiB;
 
 }  // namespace
@@ -736,9 +719,7 @@ std::size_t Subscription::deliver(const SubscriptionCore::Want& want, const Shar
   for (const auto& taken : taken_) {
     Stream& stream = streams_.at(taken.stream);
     if (stream.out.messages == 0) {
-      // A rebuilt batch is not compressed.
-      const std::size_t growth = must_remove_nulls(*header, *stream.to) ? header->body_bytes : 0;
-      if (!stream.out.takes(taken.first, batch.size() + growth)) flush(taken.stream, stream);
+      if (!stream.out.takes(taken.first, batch.size())) flush(taken.stream, stream);
       filled_.push_back(taken.stream);
     }
     stream.out.add(taken);
@@ -775,9 +756,10 @@ Status Subscription::hand_over(Stream& stream, const batch::Header& header,
   const std::uint64_t messages = std::exchange(out.messages, 0);
   out.charged_bytes += credit_charge(header.size_bytes, header.count, messages);
   const auto ranges = std::span(out.ranges).subspan(out.first_range);
-  const bool remove_nulls = must_remove_nulls(header, *stream.to);
-  if (!is_worth_slicing(header, messages, ranges.size()))
-    return add_to_frame(out, batch, remove_nulls);
+  if (!is_worth_slicing(header, messages, ranges.size())) {
+    out.add_batch(batch);
+    return {};
+  }
   const auto reader = batch::BatchReader::open(batch.span());
   if (!reader) return std::unexpected(reader.error());
   for (const protocol::OffsetRange& range : ranges) {
@@ -785,7 +767,7 @@ Status Subscription::hand_over(Stream& stream, const batch::Header& header,
         batch::slice_batch(*reader, static_cast<std::uint32_t>(range.first() - header.base_offset),
                            static_cast<std::uint32_t>(range.last() - range.first() + 1));
     if (!slice) return std::unexpected(slice.error());
-    if (auto added = add_to_frame(out, *slice, remove_nulls); !added) return added;
+    out.add_batch(*slice);
   }
   return {};
 }

@@ -10,15 +10,6 @@
 #include "server/core/subscription/expiry.h"
 
 namespace andyx::server {
-namespace {
-
-// Below this level, the outcome would depend on the version of the main.
-bool honors_ttl(const SubscribedLog& partition, TimeUs append_time_us) {
-  return batch::has_expiry_mark(append_time_us) &&
-         partition.loop().image().feature_level >= FeatureLevel::kSecondFailure;
-}
-
-}  // namespace
 
 struct Subscription::Expiring {
   struct Lane {
@@ -45,7 +36,7 @@ void Subscription::drop_expiry_times() {
 ExpiryRules Subscription::expiry_rules(const SubscriptionCore::Want& want, TimeUs append_time_us) {
   return {.now_us = net::wall_time_us(),
           .max_age_ms = record_->delivery.max_age_ms,
-          .times = honors_ttl(partition_, append_time_us) ? &expiring().lanes[want.redelivery].times
+          .times = batch::has_expiry_mark(append_time_us) ? &expiring().lanes[want.redelivery].times
                                                           : nullptr,
           .max_ranges = pulled_ ? 1U : 1'024U,  // A share consumer takes only one range at a time.
           .replay_end = core_.replay_end()};
@@ -56,7 +47,7 @@ bool Subscription::await_times(const SubscriptionCore::Want& want, const SharedB
   expired_.ranges.clear();
   expired_.end = kNoOffset;
   const bool is_marked =
-      honors_ttl(partition_, batch::load<TimeUs>(batch.data() + batch::at::kAppendTime));
+      batch::has_expiry_mark(batch::load<TimeUs>(batch.data() + batch::at::kAppendTime));
   const std::int64_t max_age_ms = record_->delivery.max_age_ms;
   const bool is_maturing = durable_due_cursor_ < core_.due_cursor();
   if (!is_marked && max_age_ms == 0 && !is_maturing) [[likely]]
@@ -170,10 +161,9 @@ void Subscription::leave_out_expired(const SubscriptionCore::Want& want,
 void Subscription::add_expiries(const SubscriptionCore::Want& want, const SharedBytes& batch,
                                 const batch::Header& header) {
   if (record_->delivery.max_age_ms == 0 && !batch::has_expiry_mark(header.append_time_us)) return;
-  // An older main would reject the answer, and a wrong clock must expire nothing.
+  // A wrong clock must expire nothing.
   CoreLoop& loop = partition_.loop();
-  if (loop.image().feature_level < FeatureLevel::kVisibleProblems || !loop.node().clock.is_trusted)
-    return;
+  if (!loop.node().clock.is_trusted) return;
   const ExpiryRules rules = expiry_rules(want, header.append_time_us);
   for (const SubscriptionCore::DeliveredRange& taken : taken_) {
     Outgoing& out = streams_.at(taken.stream).out;
@@ -223,7 +213,6 @@ bool Subscription::sweep() {
       pump();
     });
   }
-  if (loop.image().feature_level < FeatureLevel::kSecondFailure) return has_passed_all;
   // Waiting for the clock would occupy a lane that can deliver other messages.
   if (!streams_.empty() && !loop.node().clock.is_trusted) return has_passed_all;
   return sweep_lane(true) && sweep_lane(false) && has_passed_all;

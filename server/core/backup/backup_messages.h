@@ -24,9 +24,9 @@ enum class BackupStep : std::uint8_t {
   kCreate,
   kTakeOver,
   kRestoreTopic,
-  // From the controller to a main, at FeatureLevel::kSecondFailure. `logs` names the chunk.
+  // From the controller to a main. `logs` names the chunk.
   kRebuildChunk,
-  kVerify,  // to the controller, at FeatureLevel::kVisibleProblems
+  kVerify,  // to the controller
 };
 
 struct BackupRequest {

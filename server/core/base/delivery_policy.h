@@ -33,15 +33,14 @@ struct DeliveryPolicy {
   std::uint32_t max_deliveries = 0;
   std::uint32_t delete_after_idle_ms = 0;
   std::string filter_where{}, filter_key{};
-  std::uint32_t max_unconfirmed_acks = 0;  // 0: the default; requires FeatureLevel::kSecondFailure
-  // The controls, which require that level too.
+  std::uint32_t max_unconfirmed_acks = 0;  // 0: the default
+  // The controls.
   std::uint32_t max_rate = 0;  // messages per second, over all partitions
   std::int64_t max_age_ms = 0;
   bool dead_letter_expired = false;
   std::int64_t paused_until_us = 0;  // by the wall clock, or kUntilResumed
 
   DeliveryFilter filter() const { return {filter_where, filter_key}; }
-  // Returns true for the settings that require FeatureLevel::kLongRunning.
   bool is_filtered_or_temporary() const {
     return delete_after_idle_ms != 0 || !filter_where.empty() || !filter_key.empty();
   }

@@ -249,7 +249,6 @@ Result<SharedBytes> batch_part(const SharedBytes& stored, Offset from, Offset to
   if (header->lost())
     return make_lost_batches(from, to, header->main_epoch, header->append_time_us).front();
   if (header->kind == Kind::kNative) {
-    // The part stays in version 1, which the replica may need if it runs an older release.
     if (to == header->end_offset()) return batch_from(stored.span(), from);
     return slice_batch(stored.span(), static_cast<std::uint32_t>(from - header->base_offset),
                        static_cast<std::uint32_t>(to - from));

@@ -203,7 +203,7 @@ std::expected<Timestamps, KafkaRejection> check_kafka_records(ByteSpan records,
   for (std::uint32_t index = 0; index < count; ++index) {
     KafkaRecord record;
     std::size_t bytes = 0;
-    bool names_are_text = true, has_empty_name = false;
+    bool names_are_text = true;
     DelayHeaders delay;
     const std::uint8_t* const begin = at;
     const char* const fault =
@@ -212,7 +212,6 @@ std::expected<Timestamps, KafkaRejection> check_kafka_records(ByteSpan records,
                               bytes += name.size() + value.size();
                               // Clients decode header names as strings.
                               names_are_text = names_are_text && is_utf8(name);
-                              has_empty_name = has_empty_name || name.empty();
                               if (name == kExpiresHeader) {
                                 timestamps.has_expiry = true;
                                 timestamps.invalid.check(kExpiresHeader, value);
@@ -223,9 +222,6 @@ std::expected<Timestamps, KafkaRejection> check_kafka_records(ByteSpan records,
                             });
     if (fault != nullptr) return reject_record(index, fault);
     if (!names_are_text) return reject_record(index, "a header name is not valid UTF-8");
-    if (has_empty_name && !rules.allow_empty_header_names)
-      return reject_record(index,
-                           "a header has an empty name, which requires version 0.4.0 on all nodes");
     if (has_topic_limits) {
       if (Checked valid = check_topic_limits(
               index, record, fields.codec() == KafkaCodec::kNone ? 0 : at - begin, rules);

@@ -57,7 +57,6 @@ struct KafkaRules {
   bool require_keys = false;         // the topic is compacted
   // Replaces max_message_bytes if the whole batch as sent is within that limit, as in Kafka.
   std::size_t max_inflated_bytes = 0;
-  bool allow_empty_header_names = false;
   server::KafkaBatchSettings topic{};
   std::int64_t now_ms = 0;
   // The batch was fetched from another cluster. It can lack records, and keeps its timestamp type

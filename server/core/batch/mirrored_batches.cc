@@ -57,8 +57,7 @@ Result<std::vector<WrappedBatch>> wrap_mirrored_batches(ByteSpan batches, Offset
     if (lacks_messages(one.subspan(kKafkaPrefixBytes))) continue;
 
     const auto base_offset = load_big<Offset>(one.data());
-    auto stored = wrap_kafka_batch(
-        one, {.allow_empty_header_names = true, .is_mirrored = true, .delays = delays});
+    auto stored = wrap_kafka_batch(one, {.is_mirrored = true, .delays = delays});
     if (!stored) return unsupported_batch(base_offset, stored.error());
     Header& header = stored->header;
     if (base_offset < from || base_offset > to || header.count > to - base_offset) {

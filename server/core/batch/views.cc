@@ -119,7 +119,7 @@ class NativeParts {
                                  : std::max(stored.base_offset, options.from)) {}
 
   // Returns false if no more records are wanted.
-  bool add(Offset offset, RecordInput record) {
+  bool add(Offset offset, const RecordInput& record) {
     if (offset < end_) return true;
     const std::size_t bytes = upper_bound_bytes(record);
     if (offset > end_ || (!builder_.empty() && part_bytes_ + bytes > kViewPartBytes)) {
@@ -127,7 +127,6 @@ class NativeParts {
       full_ = has_records_ && total_bytes_ >= options_.max_bytes;
       if (full_) return false;
     }
-    if (!options_.nulls) replace_nulls(record);
     const bool plain =
         record.headers.empty() && record.deliver_at_us == 0 && record.message_id_hash == 0;
     if (!plain || builder_.add_plain(record.key, record.payload, record.time_us) == 0) {
@@ -152,15 +151,6 @@ class NativeParts {
     for (const RecordHeader& header : record.headers)
       bytes += kHeaderOverheadBytes + header.name.size() + header.value.size();
     return bytes;
-  }
-
-  void replace_nulls(RecordInput& record) {
-    if (is_null(record.payload)) record.payload = {};
-    headers_.assign(record.headers.begin(), record.headers.end());
-    for (RecordHeader& header : headers_) {
-      if (is_null(header.value)) header.value = {};
-    }
-    record.headers = headers_;
   }
 
   // Ends the current batch, and adds a gap up to `offset` if there is one.
@@ -192,7 +182,6 @@ class NativeParts {
   const Header& stored_;
   const NativeViewOptions& options_;
   BatchBuilder builder_;
-  std::vector<RecordHeader> headers_;
   std::vector<SharedBytes> parts_;
   Offset end_;
   std::size_t part_bytes_ = 0;
@@ -287,7 +276,7 @@ Result<std::vector<SharedBytes>> native_view(const SharedBytes& stored,
                                              const NativeViewOptions& options) {
   const auto header = read_header(stored.span());
   if (!header) return std::unexpected(header.error());
-  if (!needs_native_view(*header, options.nulls)) return std::vector{stored};
+  if (!needs_native_view(*header)) return std::vector{stored};
   if (header->records() == 0) return std::vector{make_gap(*header)};
   NativeParts parts(*header, options);
   const Status visited = visit_records(stored.span(), *header, [&](const StoredRecord& record) {

@@ -21,15 +21,14 @@ namespace andyx::batch {
 // ---- For native readers ----
 
 struct NativeViewOptions {
-  bool nulls = true;  // false for clients that do not know kFlagNulls: null becomes empty
-  Offset from = 0;    // pieces that end at or below this offset are left out
+  Offset from = 0;  // pieces that end at or below this offset are left out
   // No further piece is added once the result has this size.
   std::size_t max_bytes = std::numeric_limits<std::size_t>::max();
 };
 
 // Returns false if a native reader can be given the stored batch as it is.
-inline bool needs_native_view(const Header& header, bool nulls = true) {
-  return header.kind == Kind::kNative ? !nulls && header.has_nulls() : !header.is_gap();
+inline bool needs_native_view(const Header& header) {
+  return header.kind != Kind::kNative && !header.is_gap();
 }
 
 // Returns `stored` as consecutive pieces: version 1 batches within the native limits, and gaps for

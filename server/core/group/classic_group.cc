@@ -187,7 +187,7 @@ GroupError ClassicGroup::check_join(const GroupJoinRequest& request, const Store
   const std::size_t grown = needed - std::min(needed, freed);
   if (others >= limits::kMaxGroupMembers ||
       request.protocol_type.size() > limits::kMaxGroupIdBytes || grown > context.room_bytes ||
-      member_bytes_ + grown > context.max_member_bytes)
+      member_bytes_ + grown > limits::kMaxFragmentedGroupMemberBytes)
     return GroupError::kGroupTooLarge;
   return GroupError::kNone;
 }

@@ -36,7 +36,6 @@ class ClassicGroup {
     std::uint32_t initial_delay_ms;  // how long an empty group waits for a further member
     std::size_t room_bytes;          // by how much bytes() may grow
     GroupResults& results;
-    std::size_t max_member_bytes;
   };
 
   ClassicGroup() = default;

@@ -12,10 +12,11 @@ inline constexpr std::size_t kMaxGroupIdBytes =
     1'024;  // and the ids of its members and their racks
 inline constexpr std::size_t kMaxGroupMembers = 10'000;
 inline constexpr std::size_t kMaxGroupProtocols = 32;  // that one member offers
-// Of all members of a group together: their ids and protocol metadata, and their assignments.
+// Of all members of a group together: their ids and protocol metadata, and their assignments, in a
+// group that fits into one message.
 inline constexpr std::size_t kMaxGroupMemberBytes = 4 * kMiB;
 inline constexpr std::size_t kMaxGroupAssignmentBytes = 3 * kMiB;
-// Replaces kMaxGroupMemberBytes at feature level 2, where a group need not fit into one message.
+// Replaces kMaxGroupMemberBytes for a larger group, which is stored in fragments.
 inline constexpr std::size_t kMaxFragmentedGroupMemberBytes = 64 * kMiB;
 inline constexpr std::int32_t kMinSessionTimeoutMs = 1'000;
 inline constexpr std::int32_t kMaxSessionTimeoutMs = 1'800'000;

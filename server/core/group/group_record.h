@@ -115,7 +115,7 @@ struct GroupChange {
     kTransactionCommitted = 6,
     kTransactionAborted = 7,
     // These two only recall a deletion at `ended_us` (see group_tombstones.h). They appear in
-    // snapshots, from feature level 3.
+    // snapshots.
     kOffsetsTombstone = 8,
     kGroupTombstone = 9,
   };
@@ -145,8 +145,8 @@ struct GroupRecord {
   Offset snapshot_start = kNoOffset;   // set in the last record of a snapshot
   std::vector<StoredTransactionChange> transactions{};
   TimeUs grace_until_us = 0;  // nothing expires before this time
-  // A record that is too large for a message is split into fragments, which requires feature
-  // level 2. It is applied with its last fragment.
+  // A record that is too large for a message is split into fragments. It is
+  // applied with its last fragment.
   std::string fragment{};
   std::uint64_t fragment_position = 0, fragmented_bytes = 0;
 

@@ -109,8 +109,7 @@ bool GroupTable::has_room_for(const GroupKey& key) const {
 }
 
 ClassicGroup::Context GroupTable::context(const GroupKey& key, GroupTime now) {
-  return {now, options_.initial_delay_ms, live_.room(tenant_in(key.name_space)), results_,
-          max_group_member_bytes_};
+  return {now, options_.initial_delay_ms, live_.room(tenant_in(key.name_space)), results_};
 }
 
 GroupTable::Groups::iterator GroupTable::find_or_add(const GroupKey& key) {
@@ -225,7 +224,7 @@ void GroupTable::make_classic(Groups::iterator group, StoredGroup classic) {
 
 ModernGroup::Context GroupTable::modern_context(const GroupKey& key, GroupTime now) const {
   assert(catalog_);
-  return {now, live_.room(tenant_in(key.name_space)), key, *catalog_, max_group_member_bytes_};
+  return {now, live_.room(tenant_in(key.name_space)), key, *catalog_};
 }
 
 // ---- The log ----
@@ -307,7 +306,7 @@ std::vector<GroupChange> GroupTable::snapshot_part(std::optional<GroupKey>& next
   next = at == groups_.end() ? std::nullopt : std::optional(at->first);
   // The tombstones come last, because replaying a deletion between the parts may not find what it
   // has deleted.
-  if (!next && stores_tombstones_) tombstones_.snapshot(changes);
+  if (!next) tombstones_.snapshot(changes);
   return changes;
 }
 

@@ -66,11 +66,6 @@ class GroupTable {
   explicit GroupTable(const GroupOptions& options)
       : options_(options), stored_(options.max_bytes), live_(options.max_member_bytes) {}
 
-  // Accepts groups that do not fit into one message, which requires feature level 2.
-  void allow_large_groups() { max_group_member_bytes_ = limits::kMaxFragmentedGroupMemberBytes; }
-
-  // Includes the tombstones in snapshots, which requires feature level 3.
-  void store_tombstones() { stores_tombstones_ = true; }
   const GroupTombstones& tombstones() const { return tombstones_; }
 
   // Applies a change from the log. Call restart_timers() after the last one.
@@ -216,7 +211,6 @@ class GroupTable {
   std::map<ProducerId, Producer> producers_;
   TenantLedger stored_, live_;
   TenantLedger pending_;  // the part of live_ that a marker can move to stored_
-  std::size_t max_group_member_bytes_ = limits::kMaxGroupMemberBytes;
   // These three have at most one entry for each group.
   std::set<GroupKey> in_use_;
   std::map<std::uint64_t, Groups::iterator> by_version_;
@@ -224,7 +218,6 @@ class GroupTable {
   std::uint64_t version_ = 0, deletions_ = 0;
   std::deque<GroupKey> deleted_;  // the latest ones; a reader that has missed others starts again
   GroupTombstones tombstones_;
-  bool stores_tombstones_ = false;
   GroupKey sweep_next_;
   std::size_t sweep_laps_ = 0;  // how often the sweep has yet to reach the last group
   TimeUs pass_began_us_ = 0;    // of the expiry, which can take several calls

@@ -143,7 +143,7 @@ struct GroupQuery {
 struct GroupPage {
   std::vector<GroupView> groups;
   bool more = false;
-  // These are set if the query has a cursor, unless the coordinator runs a version before 0.4.0.
+  // These are set if the query has a cursor.
   std::optional<GroupCursor> cursor{};
   bool is_reset = false;  // the reader must first forget all groups of this coordinator
   std::uint64_t metadata_position = 0;  // at which all topics of these groups are known

@@ -222,11 +222,11 @@ ModernGroup::Rejection ModernGroup::check_limits(const StoredConsumer& wanted,
   }
 
   std::size_t grown = needed - std::min(needed, freed);
-  if (member_bytes_ + subscriptions_.bytes() + grown > context.max_member_bytes) {
+  if (member_bytes_ + subscriptions_.bytes() + grown > limits::kMaxFragmentedGroupMemberBytes) {
     return too_large(
         fmt::format("The members of a group and their subscriptions cannot take more "
                     "than {} bytes.",
-                    context.max_member_bytes));
+                    limits::kMaxFragmentedGroupMemberBytes));
   }
   if (type_ == GroupType::kConsumer && partitions > subscriptions_.partitions())
     grown += kAssignedPartitionBytes * (partitions - subscriptions_.partitions());

@@ -46,7 +46,6 @@ class ModernGroup {
     std::size_t room_bytes;  // by how much bytes() may grow
     const GroupKey& key;
     const GroupCatalog& catalog;
-    std::size_t max_member_bytes;
   };
 
   // Creates an empty group.

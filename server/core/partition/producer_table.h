@@ -127,7 +127,7 @@ class ProducerTable {
   struct Snapshot;
   static Result<Snapshot> decode(ByteSpan bytes);  // kCorrupt
 
-  // ---- Deltas, which need FeatureLevel::kLongRunning.
+  // ---- Deltas.
 
   // A delta turns the state at `from` into the state at any offset in [changed_to, to].
   struct DeltaRange {

@@ -77,7 +77,7 @@ void MainCore::confirm(std::uint64_t now_ms) {
 // last record. Neither does a log that is known to be committed.
 void MainCore::adopt_log() {
   assert(copy_.end == election_end_);
-  if (!options_.syncs_epochs || injected(InjectedFault::kSkipsSyncedEpoch)) return;
+  if (injected(InjectedFault::kSkipsSyncedEpoch)) return;
   needed_epoch_ = copy_.synced_epoch();
   const MainEpoch last_epoch = copy_.epochs.last_epoch();
   if (copy_.committed >= copy_.end || std::max(last_epoch, needed_epoch_) + 1 >= epoch_) return;
@@ -324,8 +324,7 @@ void MainCore::advance_committed(std::uint64_t now_ms) {
   }
   // A part of the inherited log can look older than a snapshot that lacks this part. A record of
   // this epoch replaces the rows only if it is committed too, because it could else be truncated.
-  const bool is_unproved = options_.syncs_epochs &&
-                           (committed < election_end_ || (committed == election_end_ && lacks_row));
+  const bool is_unproved = committed < election_end_ || (committed == election_end_ && lacks_row);
   if (committed > copy_.committed && !is_unproved) {
     copy_.committed = committed;
     committed_moved(now_ms);

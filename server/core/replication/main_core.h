@@ -40,7 +40,6 @@ struct MainOptions {
   std::uint64_t join_after_ms = 1'000;    // ... for so long: into the set
   std::uint64_t proposal_retry_ms = 500;  // what the controller does not act on is sent again
   bool holds_commit_notices = false;      // see MainCore::holds_commit_notice()
-  bool syncs_epochs = false;              // all nodes can store a SyncedEpoch
 };
 
 // Answer this replica's fetch. The batches of [answer.from, answer.to) go along as far as the

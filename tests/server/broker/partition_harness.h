@@ -142,7 +142,7 @@ class PartitionHarness {
   Node node_;
   Topic topic_;
   Position position_ = 0;
-  FeatureLevel feature_level_ = Image().feature_level;
+  FeatureLevel feature_level_ = kOldestServedLevel;
   std::thread thread_;
 };
 

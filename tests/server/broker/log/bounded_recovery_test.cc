@@ -29,7 +29,6 @@ class ShardWithoutRepairs final : public testing::ForwardingShard {
 struct CrashingNode {
   testing::KeptDisk disk;
   std::unique_ptr<PartitionHarness> harness;
-  FeatureLevel level = FeatureLevel::kLongRunning;
   std::uint64_t generation_bytes = 64 * limits::kKiB;
   std::uint32_t partitions = 1;
   std::uint32_t dedup_window_ms = 0;
@@ -40,7 +39,6 @@ struct CrashingNode {
     harness =
         std::make_unique<PartitionHarness>(std::make_unique<ShardWithoutRepairs>(disk.open()));
     harness->run([&] { harness->loop().node().config.generation_bytes = generation_bytes; });
-    harness->set_feature_level(level);
     std::vector<PartitionRecord> records(partitions, harness->topic().partitions().front());
     for (std::uint32_t i = 0; i < partitions; ++i) {
       records[i].index = i;
@@ -115,6 +113,15 @@ struct CrashingNode {
         std::ranges::all_of(entries, [](const auto& each) { return each.id == each.offset + 1; }));
     return entries.size();
   }
+  // Leaves the rows that version 0.3.0 wrote: one full snapshot in its encoding, and nothing else.
+  void stop_with_full_snapshot() {
+    const auto bytes = table();
+    harness.reset();
+    auto puts = ProducerSnapshot::delta_deletions(disk.shard(), kPartition).value();
+    puts.push_back({storage::Table::kCursor, producer_snapshot_key(kPartition),
+                    std::string(bytes.begin(), bytes.end())});
+    REQUIRE(write_durably(disk.shard(), std::move(puts)));
+  }
   storage::LogState log() { return *disk.shard().log_state(data_log(kPartition)); }
   std::size_t deltas() {
     return ProducerSnapshot::delta_deletions(disk.shard(), kPartition)->size();
@@ -126,7 +133,6 @@ TEST_CASE_FIXTURE(CrashingNode, "a start after a crash reads less than a generat
   SUBCASE("without idempotence") {}
   SUBCASE("with idempotence") { producer = 7; }
   SUBCASE("with many partitions") { partitions = 40; }
-  SUBCASE("before the feature level has risen") { level = FeatureLevel::kSafeDefaults; }
   restart();
   for (int i = 0; i < 20; ++i)
     append(40 / partitions, [&](Offset offset) { return batch_of(producer, offset, 500); });
@@ -137,7 +143,6 @@ TEST_CASE_FIXTURE(CrashingNode, "a start after a crash reads less than a generat
 }
 
 TEST_CASE_FIXTURE(CrashingNode, "a log without a snapshot is replayed only once") {
-  level = FeatureLevel::kSafeDefaults;
   restart();
   add_producers(10);
   CHECK(restart() > 0);
@@ -166,24 +171,20 @@ TEST_CASE_FIXTURE(CrashingNode, "obsolete deltas are replaced by a full snapshot
   }
 }
 
-TEST_CASE_FIXTURE(CrashingNode, "new formats wait for the feature level, but not for a write") {
-  level = FeatureLevel::kSafeDefaults;
+TEST_CASE_FIXTURE(CrashingNode, "a new format waits for the feature level, but not for a write") {
   restart();
-  for (int i = 0; i < 2; ++i) {
-    add_producers(5);
-    snapshot();
-  }
-  CHECK(deltas() == 0);
-  CHECK(disk.shard()
-            .get(storage::Table::kCursor, producer_snapshot_key(kPartition))
-            ->value_or("?")[0] == 2);
-  CHECK_FALSE(disk.counts().has_log_index);
-  harness->set_feature_level(level = FeatureLevel::kLongRunning);
+  add_producers(5);
+  CHECK(disk.counts().format.load() == storage::Format::kOldestWritten);
+  harness->set_feature_level(kSupportedFeatureLevel);
   harness->publish();
-  CHECK(disk.counts().has_log_index);
+  CHECK(disk.counts().format.load() == storage::Format::kNewest);
+}
 
+TEST_CASE_FIXTURE(CrashingNode, "deltas continue a full snapshot in the older encoding") {
   restart();
-  CHECK(disk.counts().has_log_index);
+  add_producers(10);
+  stop_with_full_snapshot();
+  restart();
   add_producers(5);
   snapshot();
   CHECK(deltas() == 1);
@@ -271,13 +272,12 @@ TEST_CASE_FIXTURE(CrashingNode, "a start does not reread the deduplication windo
   CHECK(andyx::test::wait_until([&] { return deltas() == 0; }));
 }
 
-TEST_CASE_FIXTURE(CrashingNode, "message ids from before the feature level has risen are kept") {
+TEST_CASE_FIXTURE(CrashingNode, "message ids that have no rows yet are kept") {
   dedup_window_ms = limits::kMaxDedupWindowMs;
-  level = FeatureLevel::kSafeDefaults;
   restart();
   grow(10, true);
+  stop_with_full_snapshot();
   CHECK(deltas() == 0);
-  level = FeatureLevel::kLongRunning;
   restart();
   grow(2, true);
   CHECK(restart() < generation_bytes);

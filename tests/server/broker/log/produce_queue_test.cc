@@ -18,24 +18,6 @@ SharedBytes batch_of(std::uint64_t sequence) {
 
 }  // namespace
 
-TEST_CASE("a batch that older nodes cannot read is rejected below the feature level") {
-  PartitionHarness harness(storage::open_memory_shard({}));
-  harness.open();
-  batch::BatchBuilder builder;
-  REQUIRE(builder.add({.payload = batch::kNull}));
-  const SharedBytes bytes = builder.build({});
-  harness.run([&] {
-    ErrorCode code = ErrorCode::kOk;
-    harness.partition().produce_queue().produce(
-        *batch::read_header(bytes.span()), bytes, 0, protocol::Acks::none,
-        [&](const AppendAnswer& answer) {
-          code = answer ? ErrorCode::kOk : answer.error().error.code;
-        });
-    CHECK(code == ErrorCode::kUnsupportedVersion);
-    CHECK(harness.partition().core().end_offset() == 0);
-  });
-}
-
 TEST_CASE("a repeat of a stored batch is answered when the batch in front of it is refused") {
   testing::KeptDisk disk;
   PartitionHarness harness(disk.open());

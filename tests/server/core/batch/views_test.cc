@@ -38,14 +38,6 @@ KafkaMessages read_natively(const Result<std::vector<SharedBytes>>& batches, Off
   return messages;
 }
 
-KafkaMessages with_nulls_empty(KafkaMessages messages) {
-  for (KafkaMessage& message : messages) {
-    message.value = message.value.value_or("");
-    for (auto& [name, value] : message.headers) value = value.value_or("");
-  }
-  return messages;
-}
-
 TEST_CASE("random Kafka batches survive the way to the native format and back") {
   auto random = seeded_generator();
   for (int round = 0; round < 200; ++round) {
@@ -63,12 +55,6 @@ TEST_CASE("random Kafka batches survive the way to the native format and back") 
     REQUIRE(native->size() == 1);
     shape.codec = Codec::kNone;
     CHECK(text_of(*batch::kafka_view(native->front().span())) == kafka_batch(messages, shape));
-
-    for (const SharedBytes& source : {stored, native->front()}) {
-      const auto older = batch::native_view(source, {.nulls = false});
-      CHECK(read_natively(older, shape.base_offset) == with_nulls_empty(messages));
-      CHECK_FALSE(batch::read_header(older->front().span())->is_extended());
-    }
   }
 }
 
@@ -77,20 +63,6 @@ TEST_CASE("a batch that needs no conversion is its own native view") {
   REQUIRE(builder.add({.payload = batch::kNull}));
   for (const SharedBytes& stored : {builder.build({}), batch::make_lost_batches(0, 5, 1, 0)[0]})
     CHECK(batch::native_view(stored)->front().data() == stored.data());
-}
-
-TEST_CASE("removing nulls keeps delivery times, message ids and the producer id") {
-  batch::BatchBuilder builder;
-  REQUIRE(builder.add(
-      {.payload = batch::kNull, .time_us = 5, .deliver_at_us = 9, .message_id_hash = 7}));
-  const SharedBytes view =
-      batch::native_view(builder.build({.producer_id = 3}), {.nulls = false})->front();
-  const auto header = batch::verify_batch(view.span());
-  REQUIRE(header);
-  CHECK(header->first_time_us == 5);
-  CHECK(header->producer_id == 3);
-  CHECK(batch::deliver_at_us(view.span(), 0) == 9);
-  CHECK(batch::message_id_hash(view.span(), 0) == 7);
 }
 
 TEST_CASE("a batch that decompresses beyond the native limit is split") {

@@ -136,6 +136,10 @@ class SimCluster {
     truth.follow(leader);  // first, because a pass or retention may follow
     for (const MainAction& action : leader.main->take_actions()) {
       if (const auto* fetch = std::get_if<AnswerFetch>(&action)) respond(leader, *fetch);
+      if (const auto* row = std::get_if<StoreSyncedEpoch>(&action)) {
+        leader.copy.synced = row->synced;
+        leader.main->epoch_synced(now_ms);
+      }
       const auto* set = std::get_if<ProposeSet>(&action);
       if (set == nullptr || set->proposal.version != record.version) continue;
       record.in_sync.clear();
@@ -198,6 +202,10 @@ class SimCluster {
     }
     if (const auto* moved = std::get_if<ReplicaStartMoved>(&action))
       one.log.advance_start(moved->start);
+    if (const auto* row = std::get_if<StoreSyncedEpoch>(&action)) {
+      one.copy.synced = row->synced;
+      one.replica->epoch_synced();
+    }
     if (const auto* cut = std::get_if<CutLog>(&action)) {
       if (cut->restart_at && !one.log.batches.empty()) ++events["resets"];
       const auto at = one.log.find(cut->from);

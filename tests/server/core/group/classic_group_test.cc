@@ -70,7 +70,7 @@ TEST_CASE("a rejected join leaves no group behind") {
     expected = GroupError::kUnknownMember;
   }
   SUBCASE("metadata") {
-    request.protocols[0].metadata.resize(limits::kMaxGroupMemberBytes);
+    request.protocols[0].metadata.resize(limits::kMaxFragmentedGroupMemberBytes);
     expected = GroupError::kGroupTooLarge;
   }
   SUBCASE("group id") {

@@ -86,9 +86,6 @@ TEST_CASE_FIXTURE(TestGroup,
   GroupJoinRequest large = request("a");
   large.protocols[0].metadata.resize(10 * limits::kMiB);
   join(large);
-  CHECK(joined.at("a").error == GroupError::kGroupTooLarge);
-  table.allow_large_groups();
-  join(large);
   const auto records = GroupJournal(table, SIZE_MAX / 8).begin_write(0);
   REQUIRE(records.size() == 3);
   GroupTable loaded({});
@@ -211,7 +208,6 @@ TEST_CASE_FIXTURE(RandomGroups,
   State known;
   for (int round = 0; round < 30; ++round) {
     for (std::uint32_t left = below(30); left > 0; --left) step();
-    table.store_tombstones();
     GroupTable loaded{GroupOptions{}};
     for (GroupChange& change : table.snapshot()) loaded.restore(std::move(change));
     std::swap(table, loaded);

@@ -21,7 +21,6 @@ constexpr SyncedEpoch kRow{.epoch = 5, .last_epoch = 3, .end = 10};
 // The main of epoch 5 inherits ten records of epoch 3, so epoch 4 may have written others.
 struct Inheritance : main_core_test::Fixture {
   explicit Inheritance(std::vector<NodeId> in_sync = {1, 2, 3}) : Fixture(3, std::move(in_sync)) {
-    options.syncs_epochs = true;
     copy.epochs.clear();
     copy.epochs.record(3, 0);
   }
@@ -107,15 +106,6 @@ TEST_CASE("no synced epoch is stored if no log can outrank the main's") {
   SUBCASE("if the previous epoch has stored one") { f.copy.synced = {4, 3, 10}; }
   SUBCASE("before the main is confirmed") { f.copy.is_unconfirmed = true; }
   CHECK(rows_of(f.core()).empty());
-}
-
-TEST_CASE("nodes of an older version are not asked for a synced epoch") {
-  Inheritance f;
-  f.options.syncs_epochs = false;
-  f.report(2, 0);
-  f.report(3, 0);
-  CHECK(rows_of(f.core()).empty());
-  CHECK(f.copy.committed == 10);
 }
 
 TEST_CASE("a follower that does not store the synced epoch leaves the in-sync set") {

@@ -161,9 +161,7 @@ void LogChecker::check_replica(const Log& log, const Machine& machine, server::P
 // Any earlier state of a log can return as a snapshot. If it has a record of a later epoch in the
 // place of one that has just been committed, every member must still compare as more recent.
 void LogChecker::check_rank(const Log& log, const Known& known) {
-  if (known.last_epoch == 0 || log.record.min_in_sync < 2 ||
-      cluster_.image()->feature_level < server::FeatureLevel::kVersion070)
-    return;
+  if (known.last_epoch == 0 || log.record.min_in_sync < 2) return;
   const PartitionId id = log.record.partition_id;
   for (auto rival = known.epoch_starts.upper_bound(known.last_epoch);
        rival != known.epoch_starts.end(); ++rival) {

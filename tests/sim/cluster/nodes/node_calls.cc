@@ -131,8 +131,8 @@ class NodeCallChecks {
   }
 
   void check_local() {
-    NodeIdCall call = node_id_call({.abilities = kFutureAbility, .level = kFutureLevel});
-    expect_node("this node is never too old", std::to_string(caller_->id()), *caller_, call);
+    NodeIdCall call = node_id_call({});
+    expect_node("this node responds", std::to_string(caller_->id()), *caller_, call);
     call.serve = [](server::CoreLoop&, const bool&, server::Done<NodeId>) {};
     expect_node("this node drops the request", "timed_out", *caller_, call);
     expect("there are no nodes to ask", "", [](server::CoreLoop& here, const Outcome& outcome) {
@@ -159,10 +159,6 @@ class NodeCallChecks {
   }
 
   void check_too_old() {
-    expect_node("the node lacks an ability", "unsupported_version", *other_,
-                node_id_call({.abilities = kFutureAbility}));
-    expect_node("the feature level is too low", "unsupported_version", *other_,
-                node_id_call({.level = kFutureLevel}));
     expect_disk_call("the node does not know the id", "unsupported_version",
                      server::shared_call<server::CallId{9'999}>({}, server::kDiskCall.serve), {});
   }
@@ -236,9 +232,6 @@ class NodeCallChecks {
     admin_.await_health();
     expect_each("restarted nodes respond", {});
   }
-
-  static constexpr std::uint64_t kFutureAbility = std::uint64_t{1} << 63U;
-  static constexpr auto kFutureLevel = static_cast<server::FeatureLevel>(1'000);
 
   const std::vector<NodeId> nodes_{1, 2, 3};
   Cluster cluster_{{.nodes = 3, .has_object_store = true}};
