@@ -136,7 +136,7 @@ TEST_CASE("a message over 8 MiB is refused, one of 8 MiB is not") {
   const std::string largest(limits::kMaxMessageBytes, 'm');
   cli.refused(ErrorCode::kMessageTooLarge, {"produce", "large"}, "before\n" + largest + "x\n");
   cli.ok({"produce", "large"}, largest + "\n");
-  CHECK(cli.ok({"read", "large", "--offset", "1"}) == largest + "\n");
+  CHECK(cli.ok({"read", "large", "--from", "offset:1"}) == largest + "\n");
 }
 
 TEST_CASE("a smaller limit of the server is told by the server") {
@@ -153,14 +153,15 @@ TEST_CASE("read begins at an offset, in a partition, and ends after a count") {
   cli.ok({"produce", "ranges", "--key", "k"}, lines_of_text(5));
   const int partition = cli.json_lines({"read", "ranges"}).at(0).at("partition");
   const std::string p = std::to_string(partition), other = std::to_string(1 - partition);
-  CHECK(cli.ok({"read", "ranges", "--partition", p, "--offset", "3"}) == "line 3\nline 4\n");
-  CHECK(cli.ok({"read", "ranges", "--partition", p, "--offset", "1", "--count", "2"}) ==
+  CHECK(cli.ok({"read", "ranges", "--partition", p, "--from", "offset:3"}) == "line 3\nline 4\n");
+  CHECK(cli.ok({"read", "ranges", "--partition", p, "--from", "offset:1", "--count", "2"}) ==
         "line 1\nline 2\n");
   CHECK(cli.ok({"read", "ranges", "--partition", p, "--count", "99"}) == lines_of_text(5));
-  CHECK(cli.ok({"read", "ranges", "--partition", p, "--offset", "5"}).empty());
+  CHECK(cli.ok({"read", "ranges", "--partition", p, "--from", "offset:5"}).empty());
   CHECK(cli.ok({"read", "ranges", "--partition", other}).empty());
   CHECK(cli.ok({"read", "ranges", "--count", "0"}).empty());
-  cli.refused(ErrorCode::kOffsetOutOfRange, {"read", "ranges", "--partition", p, "--offset", "6"});
+  cli.refused(ErrorCode::kOffsetOutOfRange,
+              {"read", "ranges", "--partition", p, "--from", "offset:6"});
   cli.refused(ErrorCode::kUnknownPartition, {"read", "ranges", "--partition", "2"});
 }
 
@@ -171,10 +172,10 @@ TEST_CASE("read begins at a time") {
   const std::vector<Json> messages = cli.json_lines({"read", "times"});
   REQUIRE(messages.size() == 2);
   const std::string second = messages[1].at("append_time");
-  CHECK(cli.ok({"read", "times", "--since", second}) == "second\n");
-  CHECK(cli.ok({"read", "times", "--since", "-1h"}) == "first\nsecond\n");
-  CHECK(cli.ok({"read", "times", "--since", "2001-01-01T00:00:00Z"}) == "first\nsecond\n");
-  CHECK(cli.ok({"read", "times", "--since", "2999-01-01T00:00:00Z"}).empty());
+  CHECK(cli.ok({"read", "times", "--from", second}) == "second\n");
+  CHECK(cli.ok({"read", "times", "--from", "-1h"}) == "first\nsecond\n");
+  CHECK(cli.ok({"read", "times", "--from", "2001-01-01T00:00:00Z"}) == "first\nsecond\n");
+  CHECK(cli.ok({"read", "times", "--from", "2999-01-01T00:00:00Z"}).empty());
 }
 
 TEST_CASE("read --follow goes on with what is produced later") {
@@ -279,7 +280,7 @@ TEST_CASE("options that do not go together are wrong usage") {
                                              {"produce", "t", "--template", "x"},
                                              {"produce", "t", "--count", "1", "--file", "f"},
                                              {"produce", "t", "--count", "1", "--template", "50%"},
-                                             {"read", "t", "--last", "1", "--offset", "0"},
+                                             {"read", "t", "--last", "1", "--from", "offset:0"},
                                              {"read", "t", "--format", "%s", "--print", "json"},
                                              {"read", "t", "--format", "%z"}}) {
     INFO(arguments[2], " ", arguments.back());
@@ -358,13 +359,13 @@ TEST_CASE("read takes several topics and patterns, and says where each message i
         "shop/web/cart/many\t6\nmany.b\t5\nmany.a\t3\n");
   CHECK(cli.ok({"read", "many.*", "--key", "k", "--print", "key-value"}) ==
         "many.b\tk\t4\nmany.b\tk\t5\n");
-  CHECK(cli.ok({"read", "many.*", "--offset", "2"}) == "many.a\t3\n");
+  CHECK(cli.ok({"read", "many.*", "--from", "offset:2"}) == "many.a\t3\n");
   CHECK(cli.ok({"read", "many.*", "--count", "4", "--format", "%t:%s "}) ==
         "many.a:1 many.a:2 many.a:3 many.b:4 ");
   CHECK(cli.json_lines({"read", "many.*", "--count", "1"}).at(0).at("topic") ==
         "andyx://default/default/default/many.a");
   CHECK_FALSE(cli.json_lines({"read", "many.a", "--count", "1"}).at(0).contains("topic"));
-  cli.refused(ErrorCode::kOffsetOutOfRange, {"read", "many.*", "--offset", "9"});
+  cli.refused(ErrorCode::kOffsetOutOfRange, {"read", "many.*", "--from", "offset:9"});
   cli.refused(ErrorCode::kUnknownTopic, {"read", "many.a", "nowhere.*"});
   cli.refused(ErrorCode::kUnknownTopic, {"read", "many.a", "nowhere"});
 }

@@ -147,7 +147,7 @@ TEST_CASE("every destructive command asks, changes nothing if declined, and acce
             {"subscription", "list", "t", "--names"}},
            {{"producer", "delete", "t", "p"}, "producer p", {"producer", "list", "t"}},
            {{"user", "delete", "alice"}, "alice", {"user", "list"}},
-           {{"token", "revoke", token}, token, {"token", "list"}},
+           {{"token", "delete", token}, token, {"token", "list"}},
            {{"component", "delete", "x/y/z"}, "x/y/z", {"component", "list", "x/y"}},
            {{"product", "delete", "x/y"}, "x/y", {"product", "list", "x"}},
            {{"tenant", "delete", "x"}, "tenant x", {"tenant", "list"}},
@@ -177,24 +177,24 @@ TEST_CASE("a retention change asks only if it deletes messages immediately") {
     cli.ok({"produce", topic}, std::string(5'000, 'x') + "\nb\n");
   }
   cli.ok({"subscription", "create", "keep/p/c/old", "s", "--from", "earliest"});
-  cli.ok({"retention", "set", "keep/p/c/own", "--hard", "30d"});
+  cli.ok({"retention", "set", "keep/p/c/own", "--retention", "30d"});
   REQUIRE(
-      wait_until([&] { return cli.ok({"read", "keeper/p/c/other", "--since", "-1s"}).empty(); }));
+      wait_until([&] { return cli.ok({"read", "keeper/p/c/other", "--from", "-1s"}).empty(); }));
   const auto set = [](const char* option, const char* value) {
     return Words{"retention", "set", "keep", option, value};
   };
-  CHECK(Terminal(server, set("--hard", "7d")).status_without_question() == kDone);
-  CHECK(Terminal(server, set("--size", "1GB")).status_without_question() == kDone);
+  CHECK(Terminal(server, set("--retention", "7d")).status_without_question() == kDone);
+  CHECK(Terminal(server, set("--retention-size", "1GB")).status_without_question() == kDone);
   // The subscription still needs both messages.
-  CHECK(Terminal(server, set("--soft", "1s")).status_without_question() == kDone);
+  CHECK(Terminal(server, set("--retention-soft", "1s")).status_without_question() == kDone);
 
-  Terminal by_age(server, set("--hard", "1s"));
+  Terminal by_age(server, set("--retention", "1s"));
   CHECK(by_age.respond("n\n") == kWrongUsage);
   CHECK_MESSAGE(by_age.screen().contains("/old: up to 2 messages"), by_age.screen());
   CHECK_FALSE(by_age.screen().contains("/own"));
   CHECK_FALSE(by_age.screen().contains("/other"));
-  CHECK(Terminal(server, set("--size", "1KB")).respond("n\n") == kWrongUsage);
-  CHECK(cli.json({"retention", "show", "keep"}).at("retention").at("soft_ms") == 1'000);
+  CHECK(Terminal(server, set("--retention-size", "1KB")).respond("n\n") == kWrongUsage);
+  CHECK(cli.json({"retention", "describe", "keep"}).at("retention").at("soft_ms") == 1'000);
 
   // Without its own policy, the topic inherits the tenant's.
   const Words inherit = {"retention", "delete", "keep/p/c/own"};
@@ -202,7 +202,7 @@ TEST_CASE("a retention change asks only if it deletes messages immediately") {
   CHECK(Terminal(server, {"retention", "delete", "keep"}).status_without_question() == kDone);
   CHECK(Terminal(server, inherit).status_without_question() == kDone);
 
-  CHECK(Terminal(server, set("--hard", "1s")).respond("y\n") == kDone);
+  CHECK(Terminal(server, set("--retention", "1s")).respond("y\n") == kDone);
   CHECK(wait_until([&] { return cli.ok({"read", "keep/p/c/old"}).empty(); }));
 }
 
@@ -218,10 +218,10 @@ TEST_CASE("a new or shorter hard limit asks if delayed messages are waiting") {
            2;
   }));
   const auto hard = [](const char* limit) {
-    return Words{"retention", "set", "later", "--hard", limit};
+    return Words{"retention", "set", "later", "--retention", limit};
   };
-  CHECK(Terminal(server, {"retention", "set", "later", "--soft", "1h"}).status_without_question() ==
-        kDone);
+  CHECK(Terminal(server, {"retention", "set", "later", "--retention-soft", "1h"})
+            .status_without_question() == kDone);
   Terminal first(server, hard("7d"));
   CHECK(first.respond("y\n") == kDone);
   CHECK_MESSAGE(first.screen().contains("2 delayed messages"), first.screen());
@@ -362,7 +362,7 @@ TEST_CASE("--profile wins over ANDYX_SERVER and the variables that were exported
   const Cli in_dev(dev), in_production(shared_server());
   for (const Cli* cli : {&in_dev, &in_production}) cli->ok({"topic", "create", "in-both"});
   const Shell shell;
-  REQUIRE(shell.status({}, {"profile", "add", "dev", "--server", dev.address()}) == kDone);
+  REQUIRE(shell.status({}, {"profile", "create", "dev", "--server", dev.address()}) == kDone);
   const std::string production = "ANDYX_SERVER=" + shared_server().address();
   CHECK(shell.status({production}, {"--profile", "dev", "topic", "delete", "in-both"}) == kDone);
   CHECK(exists(in_production, "in-both"));
@@ -390,7 +390,7 @@ TEST_CASE("the credentials of a profile win over variables, and yield to the com
   owner.ok({"user", "create", "alice", "--admin", "*"}, "a long password\n");
   const Shell shell;
   const auto add = [&](const char* name, const Words& credentials) {
-    Words words = {"profile", "add", name, "--server", server.address()};
+    Words words = {"profile", "create", name, "--server", server.address()};
     words.insert(words.end(), credentials.begin(), credentials.end());
     REQUIRE(shell.status({}, words) == kDone);
   };

@@ -164,32 +164,33 @@ TEST_CASE("the help lists every setting at the lowest scope that accepts it") {
 TEST_CASE("retention: the nearest policy, as a whole") {
   const Cli cli(shared_server());
   cli.ok({"topic", "create", "ret/p/c/x"});
-  CHECK(cli.json({"retention", "show", "ret/p/c/x"}).at("retention").is_null());
-  const Json set =
-      cli.json({"retention", "set", "ret", "--soft", "12h", "--hard", "7d", "--size", "10GB"});
+  CHECK(cli.json({"retention", "describe", "ret/p/c/x"}).at("retention").is_null());
+  const Json set = cli.json({"retention", "set", "ret", "--retention-soft", "12h", "--retention",
+                             "7d", "--retention-size", "10GB"});
   CHECK(set.at("retention").at("soft_ms") == 43'200'000);
   CHECK(set.at("retention").at("hard_ms") == 604'800'000);
   CHECK(set.at("retention").at("size_bytes") == 10'000'000'000);
-  CHECK(cli.json({"retention", "show", "ret/p/c/x"}).at("retention_origin") == "ret");
-  cli.ok({"retention", "set", "ret/p/c", "--hard", "5m"});
-  const Json nearest = cli.json({"retention", "show", "ret/p/c/x"});
+  CHECK(cli.json({"retention", "describe", "ret/p/c/x"}).at("retention_origin") == "ret");
+  cli.ok({"retention", "set", "ret/p/c", "--retention", "5m"});
+  const Json nearest = cli.json({"retention", "describe", "ret/p/c/x"});
   CHECK(nearest.at("retention_origin") == "ret/p/c");
   CHECK(nearest.at("retention").at("hard_ms") == 300'000);
   CHECK(nearest.at("retention").at("soft_ms").is_null());
-  CHECK(cli.ok({"retention", "show", "ret/p/c/x"}).find("from ret/p/c") != std::string::npos);
+  CHECK(cli.ok({"retention", "describe", "ret/p/c/x"}).find("from ret/p/c") != std::string::npos);
   cli.refused(ErrorCode::kBadArgument,
-              {"retention", "set", "ret/p/c/x", "--soft", "8d", "--hard", "7d"});
-  cli.refused(ErrorCode::kBadArgument, {"retention", "set", "ret/p/c/x", "--soft", "0"});
-  // Taken as ever, and not without a word.
-  const auto small = cli.run({"retention", "set", "ret/p/c/x", "--hard", "30"});
+              {"retention", "set", "ret/p/c/x", "--retention-soft", "8d", "--retention", "7d"});
+  CHECK(cli.run({"retention", "set", "ret/p/c/x", "--retention-soft=0ms"}).exit_code ==
+        kWrongUsage);
+  CHECK(cli.run({"retention", "set", "ret/p/c/x", "--retention=30"}).exit_code == kWrongUsage);
+  const auto small = cli.run({"retention", "set", "ret/p/c/x", "--retention", "30ms"});
   CHECK(small.exit_code == 0);
   CHECK(small.err.find("--retention 30d") != std::string::npos);
   cli.ok({"retention", "delete", "ret/p/c/x"});
-  cli.refused(ErrorCode::kUnknownScope, {"retention", "set", "nobody", "--soft", "1h"});
+  cli.refused(ErrorCode::kUnknownScope, {"retention", "set", "nobody", "--retention-soft", "1h"});
   cli.ok({"topic", "create", "by-name"});
   const std::string by_name = "default/default/default/by-name";
-  CHECK(cli.json({"retention", "set", "by-name", "--soft", "1h"}).at("path") == by_name);
-  CHECK(cli.json({"retention", "show", "by-name"}).at("retention_origin") == by_name);
+  CHECK(cli.json({"retention", "set", "by-name", "--retention-soft", "1h"}).at("path") == by_name);
+  CHECK(cli.json({"retention", "describe", "by-name"}).at("retention_origin") == by_name);
   CHECK(cli.json({"retention", "delete", "by-name"}).at("retention").is_null());
   CHECK(cli.json({"retention", "delete", "ret/p/c"}).at("retention_origin") == "ret");
   CHECK(cli.json({"retention", "delete", "ret"}).at("retention").is_null());
@@ -337,12 +338,12 @@ TEST_CASE("scopes, settings, retention and activation survive a stop and a kill"
   cli.ok({"tenant", "create", "kept", "--description", "stays"});
   cli.ok({"topic", "create", "kept/p/c/x"});
   cli.ok({"product", "settings", "kept/p", "--set", "dedup-window-ms=9"});
-  cli.ok({"retention", "set", "kept/p/c/x", "--soft", "1h"});
+  cli.ok({"retention", "set", "kept/p/c/x", "--retention-soft", "1h"});
   cli.ok({"tenant", "deactivate", "kept"});
   const std::vector<std::vector<std::string>> shown = {{"tenant", "describe", "kept"},
                                                        {"component", "describe", "kept/p/c"},
                                                        {"topic", "settings", "kept/p/c/x"},
-                                                       {"retention", "show", "kept/p/c/x"}};
+                                                       {"retention", "describe", "kept/p/c/x"}};
   std::vector<Json> before;
   for (const auto& command : shown) before.push_back(cli.json(command));
   SUBCASE("SIGTERM") { REQUIRE(server.terminate().value_or(-1) == 0); }

@@ -175,7 +175,8 @@ TEST_CASE("read returns the other partitions and names those that are offline") 
   cluster.kill(3);
   // A read that waited for this timeout would outlast the test's deadline.
   const Words read{"--timeout", "600000", "read", "t"};
-  for (const Words& words : {read, with(read, {"--last", "10"}), with(read, {"--offset", "0"})}) {
+  for (const Words& words :
+       {read, with(read, {"--last", "10"}), with(read, {"--from", "offset:0"})}) {
     const CommandResult result = cli.run(words);
     CHECK(result.exit_code == kTimedOut);
     CHECK(sorted_lines(result.out) == payloads_except(offline));
@@ -272,8 +273,8 @@ TEST_CASE("the default tenant can be configured before it has a topic") {
     CHECK(cli.json({"topic", "describe", "t"}).at("partitions").size() == 4);
   }
   SUBCASE("retention") {
-    cli.ok({"retention", "set", "default", "--size", "1000000000"});
-    CHECK(cli.json({"retention", "show", "default"}).at("retention_origin") == "default");
+    cli.ok({"retention", "set", "default", "--retention-size", "1000000000B"});
+    CHECK(cli.json({"retention", "describe", "default"}).at("retention_origin") == "default");
     CHECK(cli.json({"tenant", "settings", "default"}).at("settings") == defaults.at("settings"));
   }
 }

@@ -28,8 +28,9 @@ struct Fixture {
   static Received hello(RawConnection& connection, NodeId id, std::uint64_t incarnation,
                         const std::string& cluster = {}) {
     return connection.request<protocol::Hello>([&](Builder& b) {
-      return protocol::CreateHelloDirect(b, 1, 1, "test-node", "0", cluster.c_str(), nullptr,
-                                         nullptr, id, incarnation);
+      return protocol::CreateHelloDirect(b, frame::kProtocolVersion, frame::kProtocolVersion,
+                                         "test-node", "0", cluster.c_str(), nullptr, nullptr, id,
+                                         incarnation);
     });
   }
   JoinRequest request(NodeId id, Uuid disk, std::uint64_t incarnation) const {
@@ -291,12 +292,13 @@ TEST_CASE_FIXTURE(Fixture,
                   code);
     CHECK(connection.wait_closed());
   };
+  refused(2, 0, ErrorCode::kUnsupportedVersion);
   refused(4, 0, ErrorCode::kUnsupportedVersion);
   RawConnection client = open_local(*node);
-  refused(1, 1 + 5, ErrorCode::kWrongCluster);  // of any cluster, perhaps
+  refused(frame::kProtocolVersion, 1 + 5, ErrorCode::kWrongCluster);  // of any cluster, perhaps
   client.create_topic("before", 1);
   // Of a newer group of this one: it is this node that stops deciding.
-  refused(1, 1 + 5, ErrorCode::kWrongCluster, cluster_id);
+  refused(frame::kProtocolVersion, 1 + 5, ErrorCode::kWrongCluster, cluster_id);
   require_error(client.request<protocol::TopicCreate>([](Builder& b) {
     return protocol::CreateTopicCreateDirect(b, "default/default/default/after", 1, 1);
   }),

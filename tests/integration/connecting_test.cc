@@ -69,7 +69,8 @@ TEST_CASE("a node joins by the address that is there beside names that are never
 void check_half_closed(std::uint16_t port, TopicId topic) {
   constexpr std::uint64_t kRequests = 200;
   Bytes all = make_frame<protocol::Hello>(1, [](Builder& builder) {
-    return protocol::CreateHelloDirect(builder, 1, 1, "raw-test", "0");
+    return protocol::CreateHelloDirect(builder, frame::kProtocolVersion, frame::kProtocolVersion,
+                                       "raw-test", "0");
   });
   for (std::uint64_t id = 2; id <= kRequests; ++id) {
     const auto frame = make_frame<protocol::Produce>(id, [&](Builder& builder) {

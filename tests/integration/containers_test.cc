@@ -218,7 +218,7 @@ TEST_CASE("a token that is given as a user name reaches neither the logs nor an 
   CHECK_FALSE(rejected.error().message.contains(secret));
 
   for (const Strings& arguments :
-       {Strings{"--user", token, "topic", "list"}, Strings{"token", "revoke", token, "--yes"}}) {
+       {Strings{"--user", token, "topic", "list"}, Strings{"token", "delete", token, "--yes"}}) {
     const CommandResult result = Cli(server).run(arguments);
     CHECK(result.exit_code != kDone);
     CHECK_FALSE_MESSAGE((result.out + result.err).contains(secret), result.err);

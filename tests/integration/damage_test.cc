@@ -186,7 +186,7 @@ TEST_CASE("one node alone lacks the damaged batch, names it, and serves all othe
   CHECK(subscription.at("lag_messages") == 0);
   // It goes on with the next offset.
   cli.ok({"produce", "ledger"}, "after\n");
-  CHECK(cli.ok({"read", "ledger", "--offset", "60", "--partition", "0"}) == "after\n");
+  CHECK(cli.ok({"read", "ledger", "--from", "offset:60", "--partition", "0"}) == "after\n");
 }
 
 }  // namespace

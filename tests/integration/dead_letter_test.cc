@@ -90,7 +90,7 @@ TEST_CASE("soft retention keeps a dead letter until it is redriven or acknowledg
   server.start();
   const Cli cli(server);
   make_dead_letters(cli, pay, "a\nb\nc\n");
-  cli.ok({"retention", "set", "shop", "--soft", "1"});
+  cli.ok({"retention", "set", "shop", "--retention-soft", "1ms"});
   wait_for_retention(cli);
   REQUIRE(cli.ok({"read", pay_dead}) == "a\nb\nc\n");
 
@@ -112,7 +112,7 @@ TEST_CASE("a subscription that never saw a dead letter does not release it to so
   cli.ok({"subscription", "create", pay_dead, "late", "--from", "latest"});
   cli.ok({"subscription", "create", pay_dead, "moved", "--from", "earliest"});
   cli.ok({"subscription", "reset", pay_dead, "moved", "--to", "latest"});
-  cli.ok({"retention", "set", "shop", "--soft", "1"});
+  cli.ok({"retention", "set", "shop", "--retention-soft", "1ms"});
   wait_for_retention(cli);
   CHECK(cli.ok({"read", pay_dead}) == "a\nb\n");
 }
@@ -124,7 +124,7 @@ TEST_CASE("hard retention reports the unhandled dead letters that it deletes") {
   make_dead_letters(cli, pay, "purged\nredriven\nc\nd\ne\n");
   cli.ok({"topic", "purge", pay_dead, "--before", "offset:1"});
   cli.ok({"dead", "redrive", pay, "--count", "1"});
-  cli.ok({"retention", "set", "shop", "--hard", "1"});
+  cli.ok({"retention", "set", "shop", "--retention", "1ms"});
   REQUIRE(wait_until([&] { return starts_at(cli, pay_dead, 5); }));
   CHECK(cli.first_partition(pay_dead).at("expired_dead_letters") == 3);
   CHECK(cli.first_partition(pay).at("expired_dead_letters") == 0);
@@ -145,7 +145,8 @@ TEST_CASE("size retention reports deleted dead letters, and the count survives a
   make_dead_letters(first, pay, "a\nb\nc\n");
   const int main = first.first_partition(pay_dead).at("main");
   const Cli cli(nodes.node(main % 3 + 1));
-  cli.ok({"retention", "set", pay_dead, "--size", "1"});  // The newest batch always stays.
+  cli.ok(
+      {"retention", "set", pay_dead, "--retention-size", "1B"});  // The newest batch always stays.
   REQUIRE(wait_until([&] { return starts_at(cli, pay_dead, 2); }));
   CHECK(cli.first_partition(pay_dead).at("expired_dead_letters") == 2);
   CHECK(wait_until([&] { return !cli.json({"cluster", "status"}).value("note", "").empty(); }));
@@ -243,7 +244,7 @@ TEST_CASE("a user who is denied a topic is denied its dead letters") {
     secured.check_denied(clerk, {"consume", topic, "-s", "s", "--count", "1"});
     secured.check_denied(clerk, {"topic", "describe", topic});
     secured.check_denied(clerk, {"topic", "delete", topic});
-    secured.check_denied(clerk, {"retention", "set", topic, "--hard", "1"});
+    secured.check_denied(clerk, {"retention", "set", topic, "--retention", "1ms"});
     secured.check_denied(clerk, {"token", "create", topic, "--consume"});
     secured.check_denied(clerk, {"token", "create", topic + "*", "--consume"});
   }

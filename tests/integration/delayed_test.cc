@@ -67,7 +67,7 @@ TEST_CASE("a message that hard retention would delete before it is due is reject
   Served served;
   const Cli cli(served.server());
   create(cli);
-  cli.ok({"retention", "set", "default/default/default", "--hard", "1h"});  // inherited
+  cli.ok({"retention", "set", "default/default/default", "--retention", "1h"});  // inherited
 
   const auto rejected = cli.run({"produce", "t", "--deliver-at", "+2h"}, "m\n");
   CHECK(rejected.exit_code == kRefused);
@@ -80,7 +80,7 @@ TEST_CASE("a message that hard retention would delete before it is due is reject
   CHECK_FALSE(http.json().contains("stored"));  // it never reached a batch that requests share
 
   produce_delayed(cli, "+59m");
-  cli.ok({"retention", "set", "t", "--soft", "1h"});
+  cli.ok({"retention", "set", "t", "--retention-soft", "1h"});
   produce_delayed(cli, "+2h");
   expect(cli, {{"committed_offset", 2}, {"delayed", 2}});
 }
@@ -158,10 +158,10 @@ TEST_CASE("delayed messages that retention deletes count as expired, once, and a
   pass_delayed(cli);
   produce_delayed(cli, "+1h", 2);  // no consumer has come to these
   std::uint64_t lag = 0;
-  SUBCASE("hard retention is shortened") { cli.ok({"retention", "set", "t", "--hard", "1s"}); }
+  SUBCASE("hard retention is shortened") { cli.ok({"retention", "set", "t", "--retention", "1s"}); }
   SUBCASE("size retention") {
     cli.ok({"produce", "t"}, std::string(2'000, 'x') + "\n");
-    cli.ok({"retention", "set", "t", "--size", "1000"});
+    cli.ok({"retention", "set", "t", "--retention-size", "1000B"});
     lag = 1;  // the newest batch always stays
   }
   const Json after = {{"expired", 5}, {"delayed", 0}, {"lag_messages", lag}};
@@ -176,7 +176,7 @@ TEST_CASE("soft retention keeps a delayed message until it has been acknowledged
   Served served;
   const Cli cli(served.server());
   create(cli);
-  cli.ok({"retention", "set", "t", "--soft", "1ms"});
+  cli.ok({"retention", "set", "t", "--retention-soft", "1ms"});
   pass_delayed(cli);
   produce_delayed(cli, "+4s");
   // Delivery passes the message unless it is due already. It stays unacknowledged either way.

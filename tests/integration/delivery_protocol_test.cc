@@ -251,8 +251,6 @@ TEST_CASE("any node of a cluster redrives each dead letter to its key's partitio
   NodeGroup nodes({.size = 3});
   const Cli cli(nodes.node(1));
   settle(cli);
-  REQUIRE(
-      wait_until([&] { return cli.json({"cluster", "status"}).value("feature_level", 0) > 0; }));
   cli.ok({"topic", "create", "jobs", "--partitions", "3"});
   cli.ok({"topic", "create", "jobs.dead", "--partitions", "1"});
   for (int key = 0; key < 9; ++key)

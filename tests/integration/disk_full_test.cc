@@ -203,7 +203,7 @@ TEST_CASE("with 0 bytes free a shorter retention makes room, also in the middle 
   FullServer full;
   if (full.disk.skips_case()) return;
   const Cli cli(*full.server);
-  cli.ok({"retention", "set", "default/default/default/large", "--size", "10MB"});
+  cli.ok({"retention", "set", "default/default/default/large", "--retention-size", "10MB"});
   CHECK(wait_until([&] { return full.producing_again(); }));
   CHECK(cli.json_lines({"read", "kept"}).size() == 1'001);
 }

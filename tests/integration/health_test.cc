@@ -218,7 +218,7 @@ TEST_CASE("the metrics count waiting dead letters and expired messages") {
   // The subscription has not acknowledged the two redriven messages.
   const std::string expired = "andyx_subscription_expired_messages_total" + billing;
   CHECK(http.metric(expired) == 0);
-  cli.ok({"retention", "set", "default/default/default/orders", "--hard", "1"});
+  cli.ok({"retention", "set", "default/default/default/orders", "--retention", "1ms"});
   CHECK(wait_until([&] { return http.metric(expired) == 2; }));
 }
 

@@ -89,7 +89,7 @@ TEST_CASE("a new cluster reports its feature level, and that nothing was discard
   CHECK(partition.at("discarded") == 0);
   CHECK(partition.at("expired_dead_letters") == 0);
   CHECK(served.ask(api + "/clusters").json().at("discarded") == 0);
-  CHECK(wait_until([&] { return served.ask(api + "/clusters").json().at("feature_level") == 5; }));
+  CHECK(wait_until([&] { return served.ask(api + "/clusters").json().at("feature_level") == 6; }));
 }
 
 TEST_CASE("messages that somebody purges are not blamed on retention") {

@@ -38,6 +38,7 @@ struct SmallNode {
     RawConnection connection(server.port());
     const Received answer = connection.request<protocol::Hello>([this](Builder& builder) {
       protocol::HelloBuilder hello(builder);
+      hello.add_max_version(frame::kProtocolVersion);
       hello.add_front_door(route == Route::kProxy);
       return hello.Finish();
     });

@@ -54,8 +54,9 @@ Bytes ping_frame(std::uint64_t id) {
 // A new client.
 bool is_greeted(ServerProcess& server) {
   RawConnection connection(server.port());
-  connection.send(make_frame<protocol::Hello>(
-      1, [](Builder& builder) { return protocol::CreateHelloDirect(builder, 1, 1); }));
+  connection.send(make_frame<protocol::Hello>(1, [](Builder& builder) {
+    return protocol::CreateHelloDirect(builder, frame::kProtocolVersion, frame::kProtocolVersion);
+  }));
   const std::optional<Received> answer = connection.receive();
   return answer && answer->as<protocol::HelloReply>() != nullptr;
 }
@@ -195,6 +196,11 @@ TEST_CASE_FIXTURE(Fixture, "hello: missing, without a common version, for anothe
         7, [](Builder& builder) { return protocol::CreateHelloDirect(builder, 1'000, 1'001); }));
     require_refused(connection, {ErrorCode::kUnsupportedVersion});
   }
+  SUBCASE("only versions that are too old") {
+    connection.send(make_frame<protocol::Hello>(
+        7, [](Builder& builder) { return protocol::CreateHelloDirect(builder, 1, 2); }));
+    require_refused(connection, {ErrorCode::kUnsupportedVersion});
+  }
   SUBCASE("versions the wrong way round") {
     connection.send(make_frame<protocol::Hello>(
         7, [](Builder& builder) { return protocol::CreateHelloDirect(builder, 5, 1); }));
@@ -202,7 +208,8 @@ TEST_CASE_FIXTURE(Fixture, "hello: missing, without a common version, for anothe
   }
   SUBCASE("another cluster is pinned") {
     connection.send(make_frame<protocol::Hello>(7, [](Builder& builder) {
-      return protocol::CreateHelloDirect(builder, 1, 1, "raw-test", "0", "some-other-cluster");
+      return protocol::CreateHelloDirect(builder, frame::kProtocolVersion, frame::kProtocolVersion,
+                                         "raw-test", "0", "some-other-cluster");
     }));
     require_refused(connection, {ErrorCode::kWrongCluster});
   }

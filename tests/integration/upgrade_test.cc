@@ -27,14 +27,13 @@ namespace andyx::test::upgrade_test {
 namespace {
 
 constexpr int kSkipped = 77;  // the exit status that meson reports as a skip
-constexpr int kCurrentLevel = 5;
+constexpr int kReleasedLevel = 5, kCurrentLevel = 6;
 
-// Unpacks a program of a release and returns its path. The programs are not in the repository;
-// without them the suite is skipped.
-std::string unpack_released(const std::string& commit, const std::string& name,
-                            const TempDir& directory) {
+// Unpacks a program of the last release and returns its path. The programs are not in the
+// repository; without them the suite is skipped.
+std::string unpack_released(const std::string& name, const TempDir& directory) {
   const std::string archive =
-      required_variable("ANDYX_RELEASED_PROGRAMS") + "/" + commit + "/" + name + ".xz";
+      required_variable("ANDYX_RELEASED_PROGRAMS") + "/718cc256/" + name + ".xz";
   if (!std::filesystem::exists(archive)) {
     static_cast<void>(std::fputs(
         "skipped: the released programs are missing; run tools/support/released-programs\n",
@@ -50,15 +49,16 @@ std::string unpack_released(const std::string& commit, const std::string& name,
   return program;
 }
 
-// Three nodes that can run a released server. Releases before 0.4.0 have no failure timeout to set.
+// Three nodes that can run the released server.
 class Upgrade {
  public:
   enum class Version : std::uint8_t { kReleased, kCurrent };
 
-  void start_released(const std::string& commit) {
-    released_ = unpack_released(commit, "andyx-server", directory_);
+  void start_released() {
+    released_ = unpack_released("andyx-server", directory_);
     for (const int id : {1, 2, 3}) prepare(id, Version::kReleased).start();
     wait_online();
+    REQUIRE(wait_until([&] { return status().at("feature_level") == kReleasedLevel; }));
   }
 
   // Replaces node `id`, on the same data directory and port, with one that is not started yet.
@@ -83,21 +83,20 @@ class Upgrade {
   NodeGroup nodes_{{.failover = true}};
 };
 
-TEST_CASE_FIXTURE(Upgrade, "new features are used only after the last node is upgraded") {
-  start_released("9cef01d");
+TEST_CASE_FIXTURE(Upgrade, "the feature level rises only after the last node is upgraded") {
+  start_released();
   std::string written;
   const auto write = [&](const std::string& line) {
     cli().ok({"produce", "t"}, line + "\n");
     written += line + "\n";
   };
-  const std::vector<std::string> new_setting{"topic", "settings", "t", "--set", "min-acks=quorum"};
   write("before");
 
   for (const int id : {1, 2}) {
     prepare(id, Version::kCurrent).start();
     wait_online();
     write("after node " + std::to_string(id));
-    CHECK(cli().run(new_setting).exit_code == kRefused);
+    CHECK(status().at("feature_level") == kReleasedLevel);
   }
   // The old node follows everything that was written so far: it would be quarantined otherwise.
   cli().ok({"topic", "settings", "t", "--set", "dedup-window-ms=1000"});
@@ -106,12 +105,10 @@ TEST_CASE_FIXTURE(Upgrade, "new features are used only after the last node is up
   REQUIRE(node(3).terminate() == 0);
   REQUIRE(wait_until([&] { return status().at("status") == "partially-online"; }));
   write("while the old node is offline");
-  cli().refused(ErrorCode::kUnsupportedVersion, new_setting);
-  CHECK(status().at("feature_level") == 0);
+  CHECK(status().at("feature_level") == kReleasedLevel);
 
   prepare(3, Version::kCurrent).start();
   REQUIRE(wait_until([&] { return status().at("feature_level") == kCurrentLevel; }));
-  cli().ok(new_setting);
   wait_online();
   write("after");
   CHECK(cli().ok({"read", "t"}) == written);
@@ -121,26 +118,7 @@ TEST_CASE_FIXTURE(Upgrade, "new features are used only after the last node is up
 }
 
 TEST_CASE_FIXTURE(Upgrade, "a node can be downgraded until the feature level rises") {
-  std::string commit;
-  int level = 0;
-  SUBCASE("to 0.3.0") {
-    commit = "5b45825";
-    level = 1;
-  }
-  SUBCASE("to 0.4.0") {
-    commit = "92ecf9c";
-    level = 2;
-  }
-  SUBCASE("to 0.5.0") {
-    commit = "4c318a91";
-    level = 3;
-  }
-  SUBCASE("to 0.6.0") {
-    commit = "79562cb5";
-    level = 4;
-  }
-  start_released(commit);
-  REQUIRE(wait_until([&] { return status().at("feature_level") == level; }));
+  start_released();
   cli().ok({"produce", "t"}, "before\n");
   for (const int id : {1, 2}) {
     prepare(id, Version::kCurrent).start();
@@ -148,7 +126,7 @@ TEST_CASE_FIXTURE(Upgrade, "a node can be downgraded until the feature level ris
   }
   cli().ok({"topic", "create", "mixed"});
   cli().ok({"produce", "t"}, "mixed\n");
-  CHECK(status().at("feature_level") == level);
+  CHECK(status().at("feature_level") == kReleasedLevel);
 
   prepare(1, Version::kReleased).start();
   wait_online();
@@ -162,22 +140,21 @@ TEST_CASE_FIXTURE(Upgrade, "a node can be downgraded until the feature level ris
   check_released_node_cannot_join();
 }
 
-TEST_CASE("the last releases reject an upgraded data directory, and leave it intact") {
-  std::string commit;
-  SUBCASE("0.5.0") { commit = "4c318a91"; }
-  SUBCASE("0.6.0") { commit = "79562cb5"; }
+TEST_CASE("the last release rejects an upgraded data directory, and leaves it intact") {
   const TempDir directory;
   const std::string data = directory.file("data");
   ServerProcess current({.flags = {}, .environment = {}, .data_dir = data});
   current.start();
   Cli(current).ok({"produce", "t"}, "kept\n");
-  REQUIRE(Cli(current).json({"cluster", "status"}).at("feature_level") == kCurrentLevel);
+  REQUIRE(wait_until([&] {
+    return Cli(current).json({"cluster", "status"}).at("feature_level") == kCurrentLevel;
+  }));
   REQUIRE(current.terminate() == 0);
 
   ServerProcess released({.flags = {},
                           .environment = {},
                           .data_dir = data,
-                          .program = unpack_released(commit, "andyx-server", directory)});
+                          .program = unpack_released("andyx-server", directory)});
   released.launch();
   CHECK(released.process().wait().value_or(0) != 0);
   CHECK(released.log().contains("data_dir_version"));
@@ -207,10 +184,10 @@ class UpgradeLoad {
  public:
   static constexpr std::uint32_t kPartitions = 6;
 
-  UpgradeLoad(const std::string& commit, const std::string& servers)
+  explicit UpgradeLoad(const std::string& servers)
       : client_(client::Client::connect({.servers = {servers}}).value()),
         timed_(client_.producer({.topic = "timed", .acks = client::Acks::kQuorum}).value()) {
-    const std::string cli = unpack_released(commit, "andyx-cli", directory_);
+    const std::string cli = unpack_released("andyx-cli", directory_);
     const std::string pipe = directory_.file("input");
     REQUIRE(mkfifo(pipe.c_str(), S_IRUSR | S_IWUSR) == 0);
     input_ = open(pipe.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC);
@@ -320,19 +297,13 @@ class UpgradeLoad {
 
 // Follows docs/operate/upgrade.md.
 TEST_CASE_FIXTURE(Upgrade, "a rolling upgrade under load loses and duplicates nothing") {
-  std::string commit;
-  SUBCASE("from 0.2.0") { commit = "9cef01d"; }
-  SUBCASE("from 0.3.0") { commit = "5b45825"; }
-  SUBCASE("from 0.4.0") { commit = "92ecf9c"; }
-  SUBCASE("from 0.5.0") { commit = "4c318a91"; }
-  SUBCASE("from 0.6.0") { commit = "79562cb5"; }
-  start_released(commit);
+  start_released();
   const Cli admin(addresses());
   for (const char* topic : {"orders", "timed"}) {
     admin.ok({"topic", "create", topic, "--partitions", std::to_string(UpgradeLoad::kPartitions),
               "--replication-factor", "3"});
   }
-  UpgradeLoad load(commit, addresses());
+  UpgradeLoad load(addresses());
   load.report("before the upgrade");
 
   for (const int id : {1, 2, 3}) {

@@ -1,22 +1,30 @@
 // The data, the command line and the clients of a released version, with today's server.
 #include <doctest/doctest.h>
+#include <poll.h>
 
 #include <algorithm>
+#include <chrono>
+#include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/environment.h"
 #include "tests/integration/support/node_group.h"
+#include "tests/integration/support/raw_connection.h"
 #include "tests/integration/support/wait_until.h"
 
 namespace andyx::test {
 namespace {
 
 constexpr std::uint16_t kFirstPort = 26'811;  // of the cluster, whose nodes know each other by it
+constexpr int kOldestServedLevel = 5, kCurrentLevel = 6;
 
 std::string from_environment(const char* name) {
   const char* value = std::getenv(name);
@@ -52,6 +60,32 @@ struct Released {
   std::string expected(const std::string& name) const {
     return sorted(read_file(directory.file("exp/" + name + ".json")));
   }
+  ServerOptions node(const std::string& name, Words flags = {}) const {
+    return {.flags = std::move(flags), .environment = {}, .data_dir = directory.file(name)};
+  }
+  ServerOptions cluster_node(int id, const Words& flags = {}) const {
+    ServerOptions options =
+        node("c" + std::to_string(id), with({"--node-id", std::to_string(id)}, flags));
+    options.port = static_cast<std::uint16_t>(kFirstPort + id - 1);
+    return options;
+  }
+
+  // Returns the environment of a server whose clock shows an hour after the stored backups, so that
+  // nothing in the data has expired or become due.
+  Words with_original_clock() const {
+    const std::string name =
+        std::filesystem::path(files_in(directory.file("objects/backups")).back()).filename();
+    // The name starts with NUMBER-RANDOM-MICROSECONDS.
+    const std::chrono::microseconds then(
+        std::stoll(name.substr(name.find('-', name.find('-') + 1) + 1)));
+    const std::int64_t shift_us =
+        (then + std::chrono::hours(1) - std::chrono::system_clock::now().time_since_epoch()) /
+        std::chrono::microseconds(1);
+    const std::string path = directory.file("clock-shift");
+    write_file(path, {reinterpret_cast<const char*>(&shift_us), sizeof shift_us});
+    return with_preloaded(required_variable("ANDYX_CLOCK_SHIM"), {"CLOCK_SHIM_FILE=" + path});
+  }
+
   // Partitions are read beside each other.
   static std::string sorted(const std::string& text) {
     std::vector<std::string> lines = split_lines(text);
@@ -61,6 +95,22 @@ struct Released {
     return joined;
   }
 };
+
+int feature_level(const Cli& cli) {
+  return cli.json({"cluster", "status"}).at("feature_level").get<int>();
+}
+
+// A node must have upgraded its data by the time at which it serves.
+void start_upgraded(ServerProcess& server) {
+  server.start();
+  CHECK(feature_level(Cli(server)) >= kOldestServedLevel);
+}
+
+void run_offline(const Words& command, const ServerProcess& server) {
+  const auto result = run_command(
+      {.argv = with(with({server_binary()}, command), {"--data-dir", server.data_dir()})});
+  REQUIRE_MESSAGE(result.exit_code == 0, result.err);
+}
 
 std::string find_cli_archive() {
   std::string path = from_environment("ANDYX_RELEASED_BINARIES") + "/andyx-cli.xz";
@@ -97,8 +147,10 @@ TEST_CASE("a stopped node's data is there, whole, also after another start" *
   const Released released;
   ServerProcess server(
       {.flags = {}, .environment = {}, .data_dir = released.directory.file("one")});
+  SUBCASE("in the same cluster") {}
+  SUBCASE("in a fork") { run_offline({"metadata", "fork"}, server); }
   for (int start = 0; start < 2; ++start) {
-    server.start();
+    start_upgraded(server);
     check_messages(released, server);
     CHECK(server.terminate() == 0);
   }
@@ -108,7 +160,7 @@ TEST_CASE("a killed node's data is there" * doctest::test_suite("data")) {
   const Released released;
   ServerProcess server(
       {.flags = {}, .environment = {}, .data_dir = released.directory.file("one-killed")});
-  server.start();
+  start_upgraded(server);
   const Cli cli(server);
   const Json topics = cli.json({"topic", "list"}).at("topics");
   CHECK_FALSE(topics.empty());
@@ -124,21 +176,139 @@ TEST_CASE("a killed node's data is there" * doctest::test_suite("data")) {
   }
 }
 
+std::vector<std::unique_ptr<ServerProcess>> start_cluster(const Released& released, int size,
+                                                          const Words& flags = {}) {
+  std::vector<std::unique_ptr<ServerProcess>> nodes;
+  for (int id = 1; id <= size; ++id)
+    nodes.emplace_back(std::make_unique<ServerProcess>(released.cluster_node(id, flags)))->launch();
+  for (const auto& node : nodes) node->wait_ready();
+  return nodes;
+}
+
 TEST_CASE("a cluster goes on from its data" * doctest::test_suite("data")) {
   const Released released;
-  std::vector<std::unique_ptr<ServerProcess>> nodes;
-  for (std::uint16_t id = 1; id <= 3; ++id) {
-    nodes.push_back(std::make_unique<ServerProcess>(
-        ServerOptions{.flags = {"--node-id", std::to_string(id)},
-                      .environment = {},
-                      .data_dir = released.directory.file("c" + std::to_string(id)),
-                      .port = static_cast<std::uint16_t>(kFirstPort + id - 1)}));
-    nodes.back()->launch();
-  }
-  for (const auto& node : nodes) node->wait_ready();
+  const auto nodes = start_cluster(released, 3);
   const Cli cli(*nodes.back());
+  CHECK(feature_level(cli) >= kOldestServedLevel);
   CHECK(wait_until([&] { return cli.json({"cluster", "status"}).at("status") == "online"; }));
   CHECK(cli.json_lines({"read", "ledger"}).size() == 3'000);
+  CHECK(wait_until([&] { return feature_level(cli) == kCurrentLevel; }));
+}
+
+void check_ledger_continues(const Cli& cli) {
+  CHECK(wait_until([&] { return split_lines(cli.run({"read", "ledger"}).out).size() == 3'000; }));
+  cli.ok({"produce", "ledger"}, "new\n");
+  CHECK(cli.json_lines({"read", "ledger"}).size() == 3'001);
+}
+
+TEST_CASE("a cluster is upgraded and serves although a node never starts" *
+          doctest::test_suite("data")) {
+  const Released released;
+  const auto nodes = start_cluster(released, 2, {"--voter-wait-ms=1", "--replica-wait-ms=1"});
+  for (const auto& node : nodes) CHECK(feature_level(Cli(*node)) == kOldestServedLevel);
+  check_ledger_continues(Cli(*nodes.back()));
+}
+
+TEST_CASE("one node of a cluster continues after a forced recovery" * doctest::test_suite("data")) {
+  const Released released;
+  ServerProcess survivor(released.cluster_node(1));
+  run_offline({"metadata", "force-recover", "--accept-data-loss"}, survivor);
+  start_upgraded(survivor);
+  check_ledger_continues(Cli(survivor));
+}
+
+// Returns a hash for each file in a directory, and 0 for each subdirectory.
+std::map<std::string, std::size_t> hashes_in(const std::string& directory) {
+  std::map<std::string, std::size_t> hashes;
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(directory)) {
+    hashes[entry.path()] =
+        entry.is_directory() ? 0 : std::hash<std::string>{}(read_file(entry.path()));
+  }
+  return hashes;
+}
+
+// Starts a node that must refuse its directory. Calls `meanwhile` until the node has exited.
+void check_refuses(const ServerOptions& options, const Words& steps, const auto& meanwhile) {
+  const auto before = hashes_in(options.data_dir);
+  ServerProcess server(options);
+  server.launch();
+  REQUIRE(wait_until([&] {
+    meanwhile();
+    return !server.running();
+  }));
+  CHECK(server.process().wait() == 1);
+  const std::string log = server.log();
+  for (const std::string& expected : with(steps, {"unsupported_version"}))
+    CHECK_MESSAGE(log.contains(expected), log);
+  CHECK(hashes_in(options.data_dir) == before);
+}
+
+TEST_CASE("a node refuses to hold the upgrade of older data, and changes no byte" *
+          doctest::test_suite("refusals")) {
+  const Released released;
+  const Words hold{"--hold-upgrade"};
+  for (const ServerOptions& options :
+       {released.node("one", hold), released.node("one-killed", hold),
+        released.cluster_node(1, hold)}) {
+    CAPTURE(options.data_dir);
+    check_refuses(options, {"cluster upgrade finish", "without --hold-upgrade"}, [] {});
+  }
+}
+
+// Node 2 of the stored cluster, as far as a starting node sees it: it answers Hello and Ping, and
+// closes the connection at any other request.
+class OldPeer {
+ public:
+  OldPeer(std::string version, unsigned ability_count)
+      : version_(std::move(version)), abilities_((std::uint64_t{1} << ability_count) - 1) {
+    listener_.set_option(SO_REUSEADDR);
+    REQUIRE(listener_.bind(kFirstPort + 1));
+    REQUIRE(listener_.listen(SOMAXCONN));
+  }
+
+  // Answers the requests that have arrived.
+  void serve() {
+    pollfd waiting{.fd = listener_.fd(), .events = POLLIN, .revents = 0};
+    while (poll(&waiting, 1, 0) == 1)
+      connections_.push_back(std::make_unique<RawConnection>(listener_.accept()));
+    std::erase_if(connections_, [this](const auto& connection) { return !answer(*connection); });
+  }
+
+ private:
+  bool answer(RawConnection& connection) const {
+    while (const auto request = connection.receive(Millis(1))) {
+      const std::uint64_t id = request->frame->correlation_id();
+      if (const auto* hello = request->as<protocol::Hello>()) {
+        connection.send(make_frame<protocol::HelloReply>(id, [&](Builder& builder) {
+          const char* cluster = hello->cluster_id() == nullptr ? "" : hello->cluster_id()->c_str();
+          return protocol::CreateHelloReplyDirect(builder, 3, version_.c_str(), cluster, 2, 1,
+                                                  1U << 20, 1U << 19, 60'000, false, abilities_);
+        }));
+      } else if (request->as<protocol::Ping>() != nullptr) {
+        connection.send(make_frame<protocol::Pong>(
+            id, [](Builder& builder) { return protocol::CreatePong(builder); }));
+      } else {
+        return false;
+      }
+    }
+    return !connection.closed();
+  }
+
+  std::string version_;
+  std::uint64_t abilities_;
+  PlainSocket listener_;
+  std::vector<std::unique_ptr<RawConnection>> connections_;
+};
+
+TEST_CASE("a node refuses to upgrade older data beside an older peer, and changes no byte" *
+          doctest::test_suite("refusals")) {
+  const Released released;
+  // A peer of 0.7.0 may be holding the cluster at its old level.
+  for (const auto& [version, ability_count] : {std::pair{"0.6.0", 15U}, std::pair{"0.7.0", 17U}}) {
+    OldPeer peer(version, ability_count);
+    check_refuses(released.cluster_node(1), {"0.7.0", "cluster upgrade finish", "stop all nodes"},
+                  [&] { peer.serve(); });
+  }
 }
 
 TEST_CASE("purges, delayed messages and dead letters keep their state" *
@@ -174,14 +344,21 @@ TEST_CASE("users and tokens keep their secrets and permissions" * doctest::test_
 TEST_CASE("its metadata backup can be restored" * doctest::test_suite("metadata")) {
   const Released released;
   ServerProcess server;
-  const auto restored = run_command(
-      {.argv = {server_binary(), "metadata", "restore",
-                released.directory.file("exp/metadata.backup"), "--data-dir", server.data_dir()}});
-  REQUIRE_MESSAGE(restored.exit_code == 0, restored.err);
-  server.start();
+  run_offline({"metadata", "restore", released.directory.file("exp/metadata.backup")}, server);
+  start_upgraded(server);
   const Cli cli(server);
   CHECK(cli.json({"topic", "describe", "shop/orders/web/placed"}).at("partition_count") == 4);
   CHECK(cli.json({"user", "list"}).at("users").size() == 1);
+}
+
+TEST_CASE("its metadata backup can be restored next to its messages" *
+          doctest::test_suite("metadata")) {
+  const Released released;
+  ServerProcess server(released.node("one"));
+  run_offline({"metadata", "restore", released.directory.file("exp/metadata.backup"), "--force"},
+              server);
+  start_upgraded(server);
+  check_messages(released, server);
 }
 
 TEST_CASE("a node whose metadata is in SQLite continues" * doctest::test_suite("metadata")) {
@@ -190,7 +367,7 @@ TEST_CASE("a node whose metadata is in SQLite continues" * doctest::test_suite("
   ServerProcess server({.flags = {"--metadata-store", store},
                         .environment = {},
                         .data_dir = released.directory.file("sql")});
-  server.start();
+  start_upgraded(server);
   const Cli cli(server);
   cli.ok({"produce", "plain"}, "new\n");
   CHECK(cli.json_lines({"read", "plain"}).size() == 1'001);
@@ -214,7 +391,7 @@ std::vector<int> numbers_between(int first, int last) {
 // Checks the tiered topic, its schema and its filter. Then checks that today's backups continue the
 // released ones, by restoring the topic from a new one.
 void check_tiered_orders(ServerProcess& server) {
-  server.start();
+  start_upgraded(server);
   const Cli cli(server);
   CHECK(totals_of(cli, {"read", "orders"}) == numbers_between(1, 20'000));
   CHECK(totals_of(cli, {"consume", "orders", "-s", "large", "--no-create", "--count", "100"}) ==
@@ -242,11 +419,22 @@ TEST_CASE("a cluster can be restored from its object store alone" * doctest::tes
   const Released released;
   const std::string store = "file://" + released.directory.file("objects");
   ServerProcess server({.flags = {"--object-store", store}, .environment = {}, .data_dir = {}});
-  const auto restored =
-      run_command({.argv = {server_binary(), "backup", "restore", "--object-store", store,
-                            "--data-dir", server.data_dir(), "--take-over"}});
-  REQUIRE_MESSAGE(restored.exit_code == 0, restored.err);
+  run_offline({"backup", "restore", "--object-store", store, "--take-over"}, server);
   check_tiered_orders(server);
+}
+
+TEST_CASE("a topic can be restored from a backup that it wrote" * doctest::test_suite("tiered")) {
+  const Released released;
+  const std::string objects = released.directory.file("objects");
+  const std::string newest = std::to_string(files_in(objects + "/backups").size());
+  ServerOptions options = released.node("tiered", {"--disks", released.directory.file("disk2"),
+                                                   "--object-store", "file://" + objects});
+  options.environment = released.with_original_clock();
+  ServerProcess server(options);
+  start_upgraded(server);
+  const Cli cli(server);
+  cli.ok({"backup", "restore-topic", "orders", "--as", "copy", "--backup", newest});
+  CHECK(totals_of(cli, {"read", "copy"}) == numbers_between(1, 20'000));
 }
 
 TEST_CASE("sorted extents, keys, outputs and controls keep their state" *
@@ -254,9 +442,11 @@ TEST_CASE("sorted extents, keys, outputs and controls keep their state" *
   const Released released;
   ServerProcess server(
       {.flags = {}, .environment = {}, .data_dir = released.directory.file("keys")});
+  SUBCASE("in the same cluster") {}
+  SUBCASE("in a fork") { run_offline({"metadata", "fork"}, server); }
   for (const char* subscription : {"first-start", "second-start"}) {
     CAPTURE(subscription);
-    server.start();
+    start_upgraded(server);
     const Cli cli(server);
     const auto numbers_in = [&](const std::string& topic) {
       std::vector<int> numbers;
@@ -281,6 +471,30 @@ TEST_CASE("sorted extents, keys, outputs and controls keep their state" *
     cli.ok({"subscription", "delete", "reminders", subscription});
     CHECK(server.terminate() == 0);
   }
+}
+
+TEST_CASE("key versions, jobs and mutes keep their state" * doctest::test_suite("jobs")) {
+  const Released released;
+  ServerOptions options = released.node("jobs");
+  options.environment = released.with_original_clock();
+  ServerProcess server(options);
+  start_upgraded(server);
+  const Cli cli(server);
+  cli.ok({"apply", released.directory.file("exp/jobs.toml"), "--dry-run", "--check"});
+  CHECK(cli.ok({"key", "get", "locks", "billing", "--print", "json"}) == released.expected("lock"));
+
+  CHECK(cli.ok({"consume", "tasks", "-s", "workers", "--no-create", "--count", "1"}) ==
+        "running\n");
+  const auto queue = [&] { return cli.json({"subscription", "describe", "tasks", "workers"}); };
+  CHECK(wait_until([&] { return queue().at("lag_messages") == 0; }));
+  CHECK(queue().at("partitions").at(0).at("delayed") == 1);
+  CHECK(cli.ok({"read", "tasks.dead"}) == "bad\n");
+
+  // The mute is for a code that this version does not report.
+  const auto mutes = [&] { return cli.json({"problems"}).at("mutes"); };
+  CHECK(mutes().at(0).at("problem") == "node_note");
+  cli.ok({"problems", "unmute", "node_note"});
+  CHECK(wait_until([&] { return mutes().empty(); }));
 }
 
 TEST_CASE("its command line works with this server" * doctest::test_suite("cli")) {
@@ -313,7 +527,7 @@ TEST_CASE("its command line works with this server" * doctest::test_suite("cli")
            {"topic", "list"},
            {"topic", "describe", "t"},
            {"subscription", "describe", "t", "s"},
-           {"retention", "set", "default/default/default/t", "--size", "10MB"},
+           {"retention", "set", "default/default/default/t", "--retention-size", "10MB"},
            {"cluster", "status"},
            {"cluster", "nodes"},
            {"node", "status"},
@@ -332,8 +546,6 @@ TEST_CASE("a program against its C++ API works with this client and server" *
   CHECK(result.out == "ok\n");
 }
 
-// Clients before 0.3.0 default to acks `main`, so their messages are acknowledged with one replica
-// unless the topic requires more.
 void check_client(const std::string& language) {
   const std::filesystem::path folder = from_environment("ANDYX_RELEASED");
   auto directory = std::make_unique<TempDir>();
@@ -348,32 +560,19 @@ void check_client(const std::string& language) {
 
   NodeGroup nodes({.size = 3});
   const Cli cli(nodes.node(1));
-  const auto replicas_at_acknowledgement = [&](const std::string& topic) {
-    const auto result =
-        run_command({.argv = {directory->file("client"), nodes.node(2).address(), topic}});
-    REQUIRE_MESSAGE(result.exit_code == 0, result.err);
-    CHECK(cli.json({"subscription", "describe", topic, "released"}).at("lag_messages") == 0);
-    return std::stoi(result.out);
-  };
   cli.ok({"topic", "create", "plain", "--replication-factor", "3"});
-  const int by_default = replicas_at_acknowledgement("plain");
-  CHECK_MESSAGE((is_before_0_3_0() ? by_default == 1 : by_default >= 2), by_default);
-
-  cli.ok({"topic", "create", "strict", "--replication-factor", "3"});
-  // The setting is accepted once the feature level of the new cluster has risen.
-  REQUIRE(wait_until([&] {
-    return cli.run({"topic", "settings", "strict", "--set", "min-acks=quorum"}).exit_code == kDone;
-  }));
-  CHECK(replicas_at_acknowledgement("strict") >= 2);
+  const auto result =
+      run_command({.argv = {directory->file("client"), nodes.node(2).address(), "plain"}});
+  REQUIRE_MESSAGE(result.exit_code == 0, result.err);
+  CHECK(cli.json({"subscription", "describe", "plain", "released"}).at("lag_messages") == 0);
+  CHECK(std::stoi(result.out) >= 2);  // the replicas that had a message at its acknowledgement
 }
 
-TEST_CASE("its Python client works with this server, and min-acks applies to it" *
-          doctest::test_suite("python")) {
+TEST_CASE("its Python client works with this server" * doctest::test_suite("python")) {
   check_client("python");
 }
 
-TEST_CASE("its Go client works with this server, and min-acks applies to it" *
-          doctest::test_suite("go")) {
+TEST_CASE("its Go client works with this server" * doctest::test_suite("go")) {
   check_client("go");
 }
 

@@ -4,7 +4,7 @@
 usage: system_tests.py [PYTEST_ARGUMENT...]
 
 The tests and their harness are taken from git, and the programs from ANDYX_BUILD_DIR (default: build). A test that fails
-shows a break, unless corrected_results.txt lists it with the wrong result that it expects. A listed test must fail.
+shows a break, unless corrected_results.txt lists it with the reason. A listed test must fail.
 """
 
 import os
@@ -33,8 +33,10 @@ def pytest_runtest_setup():
         time.sleep(1)
 
 def pytest_collection_modifyitems(items):
+    corrected = {corrected!r}
     for item in items:
-        if reason := {corrected!r}.get(item.nodeid.removeprefix("system/")):
+        name = item.nodeid.removeprefix("system/")
+        if reason := corrected.get(name) or corrected.get(name.partition("[")[0]):
             item.add_marker(pytest.mark.xfail(reason=reason, strict=True))
 """
 
@@ -53,9 +55,10 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as folder:
         checkout = Path(folder)
         subprocess.run(["tar", "-x", "-C", checkout], input=subprocess.check_output(["git", "archive", commit], cwd=ROOT), check=True)
-        # The release finds its clients and earlier releases with today's scripts.
-        for script in ("tools/setup", "tools/support/released-programs"):
-            (checkout / script).write_text(f'#!/bin/sh\nexec "{ROOT / script}" "$@"\n')
+        # Today's programs need not work with the releases before it, so the tests that run those find none and are skipped.
+        (checkout / "tools/support/released-programs").write_text(f'#!/bin/sh\necho "{checkout / "no-programs"}"\n')
+        # The release finds its clients with today's script.
+        (checkout / "tools/setup").write_text(f'#!/bin/sh\nexec "{ROOT / "tools/setup"}" "$@"\n')
         # Those clients are installed for today's Python.
         runner = checkout / "tests/kafka/run"
         runner.write_text(runner.read_text().replace("/usr/bin/python3", sys.executable))

@@ -211,16 +211,10 @@ TEST_CASE("any password from a file reaches SQL Server unchanged, in the first l
 TEST_CASE("a password in the connection string takes precedence, in any case of its keyword") {
   const MockSqlServer server;
   MetadataStoreConfig config = server.require_password("in the file");
-  SUBCASE("the file is not tried after PWD") {
-    config.url += ";PWD=own";
-    CHECK(rejection_of(config).contains("--metadata-store-password-file"));
-    CHECK(server.take("password") == std::vector<std::string>{"own"});
-  }
-  SUBCASE("the file is tried after another spelling, with which 0.4.0 used it") {
-    config.url += ";Pwd=own";
-    CHECK(metadata_schema(config));
-    CHECK(server.take("password") == std::vector<std::string>{"own", "in the file"});
-  }
+  SUBCASE("the file is not tried after PWD") { config.url += ";PWD=own"; }
+  SUBCASE("the file is not tried after another spelling") { config.url += ";Pwd=own"; }
+  CHECK(rejection_of(config).contains("--metadata-store-password-file"));
+  CHECK(server.take("password") == std::vector<std::string>{"own"});
 }
 
 TEST_CASE("the manual's connection string sends nothing to a server without encryption") {

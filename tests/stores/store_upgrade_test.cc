@@ -1,5 +1,5 @@
-// Nodes of version 0.2.0 and of this version that share a metadata store. Skipped if the released
-// server, which is not in the repository, is missing.
+// Nodes of the last release and of this version that share a metadata store. Skipped if the
+// released server, which is not in the repository, is missing.
 #include <doctest/doctest.h>
 
 #include <filesystem>
@@ -57,14 +57,8 @@ class TwoNodes {
 };
 
 TEST_CASE("a rolling upgrade shares the entries and snapshots of a metadata store") {
-  std::string commit;
-  SUBCASE("from 0.2.0") { commit = "9cef01d"; }
-  SUBCASE("from 0.3.0") { commit = "5b45825"; }
-  SUBCASE("from 0.4.0") { commit = "92ecf9c"; }
-  SUBCASE("from 0.5.0") { commit = "4c318a91"; }
-  SUBCASE("from 0.6.0") { commit = "79562cb5"; }
   const std::string archive =
-      andyx::test::required_variable("ANDYX_RELEASED_PROGRAMS") + "/" + commit + "/andyx-server.xz";
+      andyx::test::required_variable("ANDYX_RELEASED_PROGRAMS") + "/718cc256/andyx-server.xz";
   skip_unless_exists(archive,
                      "the released programs are missing; run tools/support/released-programs");
   const andyx::test::TempDir directory;

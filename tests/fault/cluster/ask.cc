@@ -116,8 +116,10 @@ Result<Received> ask(const net::Address& node, const Bytes& frame, Millis deadli
   if (const Status connected = questioner.connect_to(node); !connected) {
     return std::unexpected(connected.error());
   }
-  const Bytes hello = make_frame<protocol::Hello>(
-      1, [](Builder& builder) { return protocol::CreateHelloDirect(builder, 1, 1, "fault-test"); });
+  const Bytes hello = make_frame<protocol::Hello>(1, [](Builder& builder) {
+    return protocol::CreateHelloDirect(builder, frame::kProtocolVersion, frame::kProtocolVersion,
+                                       "fault-test");
+  });
   if (auto greeted = checked(questioner.exchange(hello, 1)); !greeted) return greeted;
   return checked(questioner.exchange(frame, kQuestion));
 }

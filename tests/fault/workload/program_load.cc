@@ -29,7 +29,7 @@ std::vector<std::string> command_of(const LoadProgram& program, const Cluster& c
   return argv;
 }
 
-// Retries, because a new cluster may not yet have the feature level of keys. Returns the path.
+// Returns the path.
 std::string create_key_topic(const Cluster& cluster, const TestTopic& topic, bool is_compacted) {
   std::vector<std::string> arguments = {"topic",
                                         "create",

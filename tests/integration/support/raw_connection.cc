@@ -121,10 +121,12 @@ Received RawConnection::exchange(const Bytes& frame, std::uint64_t correlation_i
 }
 
 void RawConnection::hello() {
-  const Received answer = request<protocol::Hello>(
-      [](Builder& builder) { return protocol::CreateHelloDirect(builder, 1, 1, "raw-test", "0"); });
+  const Received answer = request<protocol::Hello>([](Builder& builder) {
+    return protocol::CreateHelloDirect(builder, frame::kProtocolVersion, frame::kProtocolVersion,
+                                       "raw-test", "0");
+  });
   REQUIRE(answer.as<protocol::HelloReply>() != nullptr);
-  REQUIRE(answer.as<protocol::HelloReply>()->version() == 1);
+  REQUIRE(answer.as<protocol::HelloReply>()->version() == frame::kProtocolVersion);
 }
 
 TopicId RawConnection::create_topic(std::string_view topic, std::uint32_t partitions) {

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "frame_generated.h"
@@ -15,6 +16,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
 #include "protocol/frame/frame_reader.h"
+#include "protocol/frame/protocol_version.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/plain_socket.h"
 
@@ -48,6 +50,8 @@ Bytes make_frame(std::uint64_t correlation_id,
 class RawConnection {
  public:
   explicit RawConnection(std::uint16_t port);  // REQUIREs that it connects
+  explicit RawConnection(PlainSocket accepted)
+      : socket_(std::move(accepted)) {}  // for a mock server
 
   // False when the peer has closed, or takes nothing for `deadline`.
   bool send(ByteSpan bytes, Millis deadline = kGenerous);

@@ -1,11 +1,12 @@
-// A program written against the C++ headers of 0.6.0. It must keep compiling and working unchanged.
-// It covers what that version added; the earlier programs cover the rest. Usage: api HOST:PORT
+// A program written against the C++ headers of 0.7.0, as its manual shows them. It must keep
+// compiling and working unchanged. Usage: api HOST:PORT
 #include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <source_location>
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
@@ -89,6 +90,26 @@ void use_outputs(client::Client& connected) {
   check(admin.delete_topic_and_outputs("results").has_value());
 }
 
+void run_jobs(client::Client& connected) {
+  must(connected.admin().create_topic("emails", 1U));
+  client::Producer producer = must(connected.producer({.topic = "emails"}));
+  must(producer.send_and_wait({.payload = "tomorrow", .delay_ms = 24 * kHourMs}));
+  must(producer.send_and_wait({.payload = "bob"}));
+
+  std::stop_source shutdown;
+  std::vector<std::uint32_t> deliveries;
+  const auto send = [&](client::Job& job, std::stop_token) {
+    check(job.payload == "bob");
+    deliveries.push_back(job.delivery_count);
+    if (job.delivery_count == 1) return client::Outcome::retry("the mail server is busy", 10);
+    shutdown.request_stop();
+    return client::Outcome::done();
+  };
+  check(connected.work({.topic = "emails", .subscription = "mailer"}, shutdown.get_token(), send)
+            .has_value());
+  check(deliveries == std::vector<std::uint32_t>{1, 2});
+}
+
 void use_scopes(client::Admin admin) {
   client::Scopes scopes = admin.scopes();
   check(must(scopes.set_description("default/default", "renamed")).description == "renamed");
@@ -135,10 +156,10 @@ void administer(client::Client& connected) {
 int main(int argc, char** argv) {
   check(argc == 2);
   client::Client connected = must(client::Client::connect({.servers = {argv[1]}}));
-  wait_until([&] { return must(connected.admin().cluster_status()).feature_level >= 4; });
   use_key_histories(connected);
   read_cancelled_message(connected);
   use_outputs(connected);
+  run_jobs(connected);
   administer(connected);
   use_scopes(connected.admin());
   use_problems(connected.admin());

@@ -1,4 +1,4 @@
-"""Produces and consumes with the Python client of 0.6.0 and its default settings, and uses what that version added.
+"""Produces and consumes with the Python client of 0.7.0 and its default settings, and uses keys, queues and protection.
 
 Usage: client.py HOST:PORT TOPIC [read]
 Prints the lowest number of replicas that held a message when it was acknowledged. With `read`, it produces nothing,
@@ -43,6 +43,23 @@ async def read_cancelled_message(client: andyx.Client, topic: str) -> None:
     await client.admin.delete_topic(topic, drop_outputs=True)
 
 
+async def run_jobs(client: andyx.Client, topic: str) -> None:
+    await client.admin.create_topic(topic, partitions=1)
+    async with client.producer(topic) as producer:
+        await producer.send(b"tomorrow", delay_ms=24 * HOUR_MS)
+        await producer.send(b"bob")
+    stop, deliveries = asyncio.Event(), []
+
+    async def send(job: andyx.Job) -> None:
+        deliveries.append((job.payload, job.delivery_count))
+        if job.delivery_count == 1:
+            raise andyx.Retry("the mail server is busy", delay_ms=10)
+        stop.set()
+
+    await client.work(topic, "mailer", send, stop=stop)
+    assert deliveries == [(b"bob", 1), (b"bob", 2)]
+
+
 async def use_protection(client: andyx.Client, name: str) -> None:
     scopes, component = client.admin.scopes, f"default/default/{name}"
     await scopes.create(component)
@@ -53,7 +70,7 @@ async def use_protection(client: andyx.Client, name: str) -> None:
 
 
 async def main(server: str, topic: str) -> None:
-    assert andyx.__version__ == "0.6.0" or "ANDYX_CURRENT_CLIENT" in os.environ, "this is not the released client"
+    assert andyx.__version__ == "0.7.0" or "ANDYX_CURRENT_CLIENT" in os.environ, "this is not the released client"
     async with andyx.connect(server) as client:
         async with client.producer(topic) as producer:
             sent = [await producer.send(payload, key=b"key") for payload in PAYLOADS]
@@ -64,10 +81,9 @@ async def main(server: str, topic: str) -> None:
                 assert message is not None
                 assert (message.key, message.payload) == (b"key", payload)
                 consumer.acknowledge(message)
-        while (await client.admin.cluster_status()).feature_level < 4:  # The rest needs feature level 4.
-            await asyncio.sleep(0.02)
         await use_key_histories(client, topic + "-settings")
         await read_cancelled_message(client, topic + "-jobs")
+        await run_jobs(client, topic + "-emails")
         await use_protection(client, topic)
     print(min(one.copies for one in sent))
 

@@ -1,4 +1,4 @@
-// Produces and consumes with the Go client of 0.6.0 and its default settings, and uses what that version added.
+// Produces and consumes with the Go client of 0.7.0 and its default settings, and uses keys, queues and protection.
 //
 // Usage: client HOST:PORT TOPIC [read]
 //
@@ -95,6 +95,25 @@ func useCancellationAndOutputs(ctx context.Context, client *andyx.Client, topic,
 	must(0, admin.DeleteTopicAndOutputs(ctx, results))
 }
 
+func runJobs(ctx context.Context, client *andyx.Client, topic string) {
+	must(client.Admin().CreateTopic(ctx, topic, andyx.TopicSpec{Partitions: 1}))
+	producer := must(client.Producer(ctx, andyx.ProducerOptions{Topic: topic}))
+	must(producer.SendAndWait(ctx, andyx.OutMessage{Payload: []byte("tomorrow"), Delay: 24 * time.Hour}))
+	must(producer.SendAndWait(ctx, andyx.OutMessage{Payload: []byte("bob")}))
+
+	working, stop := context.WithCancel(ctx)
+	defer stop()
+	var received []string
+	must(0, client.Work(working, andyx.WorkOptions{Topic: topic, Subscription: "mailer"}, func(_ context.Context, job *andyx.Job) error {
+		if received = append(received, string(job.Payload)); len(received) == 1 {
+			return andyx.Retry(errors.New("the mail server is busy"), 10*time.Millisecond)
+		}
+		stop()
+		return nil
+	}))
+	check(slices.Equal(received, []string{"bob", "bob"}), "retrying a job")
+}
+
 func useProtection(ctx context.Context, client *andyx.Client, component string) {
 	scopes := client.Admin().Scopes()
 	must(scopes.Create(ctx, component, ""))
@@ -138,11 +157,9 @@ func main() {
 	if err := consumer.Close(ctx); err != nil {
 		log.Fatal(err)
 	}
-	for must(client.Admin().ClusterStatus(ctx)).FeatureLevel < 4 { // The rest needs feature level 4.
-		time.Sleep(20 * time.Millisecond)
-	}
 	useKeyHistories(ctx, client, topic+"-settings")
 	useCancellationAndOutputs(ctx, client, topic+"-jobs", topic+"-results")
+	runJobs(ctx, client, topic+"-emails")
 	useProtection(ctx, client, "default/default/"+topic)
 	fmt.Println(slices.Min(copies))
 }
