@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "clients/cpp/src/request.h"
 #include "protocol/base/try.h"
 #include "protocol/http/url.h"
 #include "protocol/text/encodings.h"
