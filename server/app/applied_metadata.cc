@@ -23,8 +23,8 @@ constexpr std::size_t kSmallBytes = 64 << 10;
 constexpr std::uint64_t kKeptBytesPerMs = 64;
 constexpr std::size_t kMaxKeptBytes = std::size_t{32} << 20;
 
-// The storage engine holds several copies of a row while it writes, flushes or compacts it. From
-// feature level 3, a large image is therefore stored in parts, and the image's row has an
+// The storage engine holds several copies of a row while it writes, flushes or compacts it. A
+// large image is therefore stored in parts, and the image's row has an
 // ImageParts, which is shorter than any image. Successive images use two slots in turn.
 constexpr std::size_t kKeptPartBytes = std::size_t{1} << 20;
 struct ImageParts {
@@ -163,8 +163,7 @@ void AppliedMetadata::note(bool with_image) {
         loop_.now_ms() + (bytes.size() <= kSmallBytes ? 0 : bytes.size() / kKeptBytesPerMs);
   }
   const bool keeps = with_image && bytes.size() <= kMaxKeptBytes;
-  const bool in_parts = keeps && bytes.size() > kKeptPartBytes &&
-                        image_->feature_level >= FeatureLevel::kSecondFailure;
+  const bool in_parts = keeps && bytes.size() > kKeptPartBytes;
   const bool in_one_row = keeps && !in_parts;
   if (in_one_row) {
     group.puts.push_back({storage::Table::kMeta, kImageKey,

@@ -151,13 +151,7 @@ void CertificateWatch::look_at_cluster_secret() {
   auto mismatches =
       secrets.mismatches(now_ms, node_.config.failure_timeout.scale(kMismatchMemoryMs));
   std::erase_if(mismatches, [&](const auto& entry) { return !image->find_node(entry.first); });
-  // Before 0.7.0, a node reads its secret only at startup, so the expiry would cut it off.
-  const bool has_old_node =
-      image->feature_level < FeatureLevel::kVersion070 &&
-      std::ranges::any_of(
-          mismatches,
-          [](const auto& entry) { return entry.second.shares_secret && !entry.second.can_reload; });
-  if (!has_old_node) secrets.expire(now_ms, grace_ms);
+  secrets.expire(now_ms, grace_ms);
   const auto since_ms = secrets.rotating_since_ms();
   if (std::exchange(was_rotating_, since_ms.has_value()) && !since_ms)
     log::info("the previous cluster secret is no longer accepted");
@@ -169,10 +163,8 @@ void CertificateWatch::look_at_cluster_secret() {
     found.push_back(node_problem(problems::kClusterSecretUnusable, self,
                                  "keeps its cluster secret, because a file is unusable: " + error));
   if (since_ms && now_ms >= *since_ms + grace_ms)
-    found.push_back(node_problem(
-        problems::kClusterSecretKept, self,
-        has_old_node ? "still accepts a previous cluster secret, which a node before 0.7.0 needs"
-                     : "still accepts a previous cluster secret"));
+    found.push_back(node_problem(problems::kClusterSecretKept, self,
+                                 "still accepts a previous cluster secret"));
   add_secret_mismatches(node_, mismatches, found);
   node_.problems->report("cluster secret", std::move(found));
 }

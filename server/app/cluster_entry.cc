@@ -194,7 +194,7 @@ Result<bool> ClusterEntry::check(const NodeSpec& spec) {
         introductions_->with([&](const Whereabouts& all) { return all.judge(sightings); });
     const bool running = std::ranges::any_of(sightings, [&](const Sighting& sighting) {
       return sighting.answer && sighting.answer->card.cluster_id == cluster_id &&
-             (sighting.answer->card.has_controller || sighting.old_version);
+             sighting.answer->card.has_controller;
     });
     if (verdict.kind < Verdict::Kind::kConflict && moving() && !running) {
       if (auto unused = check_store_is_unused(config, cluster_id); !unused)

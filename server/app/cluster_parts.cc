@@ -110,7 +110,6 @@ void ClusterParts::set_controller(Controller& controller) {
     // Who does not follow the metadata cannot know whether it is still main of anything.
     if (!metadata_stopped_.empty()) return;
     follow_verdict(answer.verdict);
-    if (first_heard_ms_ == 0) first_heard_ms_ = loop_.now_ms();
     heard_ms_.store(heartbeats_->heard_controller_ms(), std::memory_order_relaxed);
     extend_lease(answer);
     isolation_.reset();
@@ -316,9 +315,7 @@ void ClusterParts::image(const std::shared_ptr<const Image>& image) {
 }
 
 void ClusterParts::announce() {
-  if (heartbeats_)
-    announcer_.announce(*node_.controller, node_.config.node_id, node_.incarnation,
-                        node_.config.zone);
+  if (heartbeats_) announcer_.announce(*node_.controller, node_.config.node_id, node_.incarnation);
 }
 
 void ClusterParts::use_addresses() {
@@ -420,14 +417,6 @@ std::uint32_t ClusterParts::slowest_loop_ms() const {
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(slowest, ~std::uint32_t{0}));
 }
 
-// A controller from before 0.7.0 elects a node that never receives its own registration, because
-// no node can reach it. The only way to keep mains away is to report a hang.
-bool ClusterParts::must_decline_mains(const Image& image) const {
-  constexpr std::uint64_t kApplyRegistrationMs = 1'000;
-  return !registered_ && image.feature_level < FeatureLevel::kVersion070 && first_heard_ms_ != 0 &&
-         loop_.now_ms() > first_heard_ms_ + kApplyRegistrationMs && image.position != 0;
-}
-
 Observations ClusterParts::observe(const storage::ShardStatus& storage) {
   const std::uint64_t uptime_ms = (net::monotonic_ns() - node_.started_ns) / 1'000'000;
   Observations observations{.peers = peer_watch_->observations(),
@@ -458,8 +447,7 @@ NodeReport ClusterParts::report() {
   report.oldest_write_ms = takes_nothing
                                ? std::numeric_limits<std::uint32_t>::max()
                                : static_cast<std::uint32_t>(storage.sync_running_us / 1'000);
-  report.slowest_loop_ms =
-      must_decline_mains(*image) ? std::numeric_limits<std::uint32_t>::max() : slowest_loop_ms();
+  report.slowest_loop_ms = slowest_loop_ms();
   report.failing_pulls = replication_->failing();
   report.damaged = replication_->damaged();
   report.unready_indexes = replication_->unready_indexes();

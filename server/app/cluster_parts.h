@@ -82,7 +82,6 @@ class ClusterParts final : private NodeLinks::Events {
   void leave();
   bool leads_movable() const;
   std::uint32_t slowest_loop_ms() const;
-  bool must_decline_mains(const Image& image) const;
 
   Node& node_;
   net::Loop& loop_;
@@ -104,9 +103,8 @@ class ClusterParts final : private NodeLinks::Events {
   bool keeping_ = false;
   std::string metadata_stopped_;  // why
   MetadataProgress progress_;
-  std::uint64_t member_at_ms_ = 0;    // when a heartbeat last found this node in the metadata
-  std::uint64_t first_heard_ms_ = 0;  // when a controller first accepted a heartbeat
-  NodeId lease_grantor_ = 0;          // 0 if the lease has been revoked
+  std::uint64_t member_at_ms_ = 0;  // when a heartbeat last found this node in the metadata
+  NodeId lease_grantor_ = 0;        // 0 if the lease has been revoked
   bool is_removed_ = false;
   const bool is_deployed_again_;
   std::function<void(const Error&)> on_rejected_, on_suspended_;

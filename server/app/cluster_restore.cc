@@ -18,7 +18,6 @@
 #include "server/backup/complete_backup.h"
 #include "server/backup/group_restore.h"
 #include "server/backup/log_restore.h"
-#include "server/broker/disks/storage_format.h"
 #include "server/broker/log/partition_rows.h"
 #include "server/broker/loop/log_ids.h"
 #include "server/broker/source/stored_objects.h"
@@ -257,7 +256,8 @@ class ClusterRestore {
   storage::StorageShard& shard() const { return *directory_->shard; }
 
   Status open_target() {
-    auto opened = open_directory(target_, storage_);
+    // Sorting would disturb the reads of the restored logs.
+    auto opened = open_directory(target_, storage_, {.sorts_generations = false});
     ANDYX_TRY(opened);
     directory_ = std::move(*opened);
     const auto mark = shard().get(storage::Table::kMeta, kUnfinishedRestoreKey);
@@ -270,7 +270,6 @@ class ClusterRestore {
   }
 
   Result<RestoreDamage> download(const RestorePlan& plan) {
-    shard().upgrade_format(storage::Format::kLogIndex);
     ANDYX_TRY(put_durably(shard(), kUnfinishedRestoreKey, std::to_string(backup_.name.id.backup)));
     auto others = partitions_of_earlier_attempts(shard());
     ANDYX_TRY(others);
@@ -316,9 +315,6 @@ class ClusterRestore {
                                       {.group = next_group(image_.group),
                                        .alone = {{cluster, target_.node_id, directory_->disk_id}},
                                        .skipped_positions = skipped});
-    // From format 7, the shard sorts its batches, which would have disturbed the earlier reads.
-    if (const auto format = storage_format_of(image_.feature_level))
-      shard().upgrade_format(*format);
     ANDYX_TRY(begin_group(directory_->own(target_), std::nullopt, *recovered, 0));
     std::vector<storage::StatePut> rows{
         {storage::Table::kMeta, kUnfinishedRestoreKey, std::nullopt}};

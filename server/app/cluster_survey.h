@@ -1,5 +1,6 @@
 // Examines a running cluster from outside, with the connections that a restarted node would open.
-// It uses only requests that 0.6.0 supports. Each call blocks for some seconds at most; any thread.
+// It uses only requests that the previous release supports. Each call blocks for some seconds at
+// most; any thread.
 #pragma once
 
 #include <vector>

@@ -66,7 +66,7 @@ Result<std::string> mark_copied_back(const RecoveryTarget& target) {
   ANDYX_TRY(directory->shard->close());
   return "marked " + target.data_dir +
          " as a copy. Topics with a key index will skip the offsets that later messages may have "
-         "had. Start the node with version 0.7.0 or later.";
+         "had.";
 }
 
 }  // namespace andyx::server

@@ -3,6 +3,8 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base/try.h"
+#include "protocol/net/loop.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/held_metadata.h"
 #include "server/app/metadata_group.h"
@@ -80,9 +82,11 @@ Result<std::string> fork_directory(const RecoveryTarget& target) {
   if (!found) return std::unexpected(found.error());
   if (found->source == FoundMetadata::Source::kNone) return no_metadata();
   const Image& image = *found->image;
-  // Older nodes would not accept a snapshot with the nodes that are left behind.
+  // The nodes that are left behind would keep the level from rising.
   Image marked = image;
-  marked.feature_level = kSupportedFeatureLevel;
+  ANDYX_TRY(RaiseFeatureLevelCommand::for_all_nodes(image, kSupportedFeatureLevel)
+                .apply(marked, net::wall_time_us())
+                .status);
   const EntryBytes bytes = encode_snapshot(marked);
   Status done = put_durably(*directory->shard, kForkKey, std::string(bytes.begin(), bytes.end()));
   if (done) done = directory->shard->close();

@@ -26,6 +26,7 @@ app_sources = files(
   'metadata_recovery.cc',
   'metadata_start.cc',
   'node_storage.cc',
+  'old_data.cc',
   'open_disks.cc',
   'raft_directory.cc',
   'registration.cc',

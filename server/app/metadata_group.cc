@@ -85,7 +85,7 @@ std::shared_ptr<const Image> recover_on(const storage::StorageShard& shard, cons
 Result<Membership> begin_group(const OwnDirectory& own, const std::optional<Membership>& before,
                                const Image& image, ControllerEpoch last_epoch) {
   const Membership membership{image.cluster_id, false, image.group, before ? before->peer_life : 0};
-  if (const auto format = storage_format_of(image.feature_level)) own.shard.upgrade_format(*format);
+  own.shard.upgrade_format(storage_format_of(image.feature_level));
   if (auto cleared = remove_unfinished_stores(own.data_dir); !cleared)
     return std::unexpected(cleared.error());
   {

@@ -128,7 +128,6 @@ class DiskOpener {
             ErrorCode::kDataLoss, "the logs on " + path + " may lack their last messages",
             "Restart the node with the disk in --disks. Its replicas then leave the in-sync sets until they have caught up.");
     }
-    disk->shard->upgrade_format(storage::Format::kLogIndex);
     const std::set<PartitionId> stored = stored_partitions(*disk->shard);
     set.add(std::move(*disk), stored);
     return {};
@@ -144,9 +143,6 @@ class DiskOpener {
     if (!path.starts_with('/') && !is_listed(path))
       return fail(ErrorCode::kBadArgument, "the directory " + path + " is not an absolute path",
                   "Specify its path on the node's machine, starting with /.");
-    if (node_.controller->image()->feature_level < FeatureLevel::kLongRunning)
-      return fail(ErrorCode::kUnsupportedVersion,
-                  "additional disks require version 0.4.0 on all nodes");
     const std::vector<DiskState> states = node_.disks->states();
     std::set<std::uint32_t> in_use;
     for (DiskIndex index = 0; index < states.size(); ++index) {

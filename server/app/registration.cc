@@ -2,10 +2,12 @@
 
 #include <utility>
 
+#include "protocol/base/try.h"
 #include "protocol/net/threads.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/data_directory.h"
 #include "server/app/metadata_start.h"
+#include "server/app/old_data.h"
 #include "server/app/removal_mark.h"
 #include "server/base/log.h"
 
@@ -83,6 +85,7 @@ Status Registration::register_node() {
                {"remedy", waiting.specific_remedy}});
   }
   if (auto outcome = registered.get(); !outcome) return give_up(std::move(outcome.error()));
+  ANDYX_TRY(check_served_level(*node_.controller->image()));
   if (node_.raft != nullptr) {
     if (auto confirmed = confirm_metadata_log(*node_.shard); !confirmed) return confirmed;
   }
@@ -103,7 +106,7 @@ Status Registration::give_up(Error rejection) {
 void Registration::raise_feature_level_if_alone() {
   const auto image = node_.controller->image();
   if (image->nodes.size() != 1 || image->feature_level >= kSupportedFeatureLevel) return;
-  if (node_.config.hold_upgrade && can_be_held(image->feature_level)) return;
+  if (node_.config.hold_upgrade) return;
   const net::Promise<> done;
   node_.controller->propose(
       RaiseFeatureLevelCommand{kSupportedFeatureLevel, {{node_.config.node_id, node_.incarnation}}},
@@ -114,9 +117,7 @@ void Registration::raise_feature_level_if_alone() {
 // Until this is committed, the metadata may hold addresses at which copies of the nodes can appear.
 Status Registration::record_move() {
   const auto image = node_.controller->image();
-  if (!entry_.moves_with_cluster() || image->nodes.size() < 2 ||
-      image->feature_level < FeatureLevel::kSafeDefaults)
-    return {};
+  if (!entry_.moves_with_cluster() || image->nodes.size() < 2) return {};
   const RelocateCommand command = node_.introductions->with(
       [](const Whereabouts& whereabouts) { return whereabouts.relocation(Uuid::random()); });
   log::info("the cluster has moved to new addresses", {{"listen", node_.advertise.text()}});
@@ -133,7 +134,8 @@ Status Registration::record_move() {
 std::shared_ptr<const Image> Registration::last_image() {
   const auto kept = read_applied_image(*node_.shard);
   const auto disk_id = disk_id_of(*node_.shard);
-  if (!ends_proved_ || !kept || !*kept || !disk_id || (*kept)->cluster_id != node_.cluster_id)
+  if (!ends_proved_ || !kept || !*kept || !disk_id || (*kept)->cluster_id != node_.cluster_id ||
+      !check_served_level(**kept))
     return nullptr;
   const auto self = (*kept)->find_node(node_.config.node_id);
   return self && self->disk_id == *disk_id ? *kept : nullptr;

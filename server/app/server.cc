@@ -19,6 +19,7 @@
 #include "server/app/leftover_logs.h"
 #include "server/app/metadata_recovery.h"
 #include "server/app/metadata_start.h"
+#include "server/app/old_data.h"
 #include "server/app/open_disks.h"
 #include "server/app/removal_mark.h"
 #include "server/app/stored_metadata.h"
@@ -124,6 +125,7 @@ Result<std::unique_ptr<Server>> Server::start_once(Config config,
   if (!health) return std::unexpected(health.error());
   server->health_ = std::move(*health);
   if (auto prepared = server->prepare_access(); !prepared) return std::unexpected(prepared.error());
+  ANDYX_TRY(check_upgrade(server->node_));
   ANDYX_TRY(open_remote_storage(server->node_, *server->storage_));
   if (auto opened = server->open_storage(); !opened) return std::unexpected(opened.error());
   if (auto started = server->start_controller(); !started) return std::unexpected(started.error());

@@ -17,11 +17,13 @@ Status check_is_data_directory(const std::string& path) {
               "Specify the directory that the node was run with as --data-dir.");
 }
 
-Result<StoppedNode> open_directory(const RecoveryTarget& target, NodeStorage& disk) {
+Result<StoppedNode> open_directory(const RecoveryTarget& target, NodeStorage& disk,
+                                   storage::ShardOptions options) {
   StoppedNode directory;
   directory.disk = &disk;
   storage::RecoveryReport report;
-  auto shard = disk.open_shard({.directory = target.data_dir}, &report);
+  options.directory = target.data_dir;
+  auto shard = disk.open_shard(options, &report);
   if (!shard) return std::unexpected(shard.error());
   directory.shard = std::move(*shard);
   if (is_new_directory(*directory.shard))

@@ -27,9 +27,10 @@ struct StoppedNode {
 
 // kBadArgument: no node has ever served there.
 Status check_is_data_directory(const std::string& path);
-// kDataDirLocked: the node runs.
+// kDataDirLocked: the node runs. `options` needs no directory.
 Result<StoppedNode> open_directory(const RecoveryTarget& target,
-                                   NodeStorage& disk = rocksdb_storage());
+                                   NodeStorage& disk = rocksdb_storage(),
+                                   storage::ShardOptions options = {});
 // Nothing: Raft's store holds no metadata, or is gone.
 Result<std::optional<MetadataLogContent>> read_held(const RecoveryTarget& target,
                                                     const StoppedNode& directory);

@@ -70,7 +70,7 @@ Status add_topics_for_unknown_logs(OpenedBackup& backup, Image& image) {
 Status use_older_image(ObjectStore& store, const std::vector<BackupName>& backups,
                        OpenedBackup& backup) {
   Image image;
-  image.feature_level = FeatureLevel::kLongRunning;
+  image.feature_level = kOldestServedLevel;
   BackupId tried = backup.manifest.image.backup;
   for (const BackupName& name : std::views::reverse(backups)) {
     if (name.image >= tried || !have_same_owner(name.image, tried)) continue;

@@ -196,8 +196,7 @@ Result<SalvageTopicCommand> plan_topic_restore(ObjectStore& store, const Image& 
                           .is_wanted = [deadline] { return net::steady_now() < deadline; }};
   // An unreadable object must be accepted even if it costs no message, or the replicas would wait
   // for it. This thread uses `losses` only while no download is in flight.
-  if (image.feature_level >= SalvageTopicCommand::kLevel)
-    options.on_unreadable = [&](const std::string& line) { losses.push_back(line); };
+  options.on_unreadable = [&](const std::string& line) { losses.push_back(line); };
   Downloader downloader(store, std::move(options));
   const auto found =
       find_topic_in_backups(downloader.store(), image, *name, request.backup, losses);

@@ -21,6 +21,7 @@ frame::Body write_ping(flatbuffers::FlatBufferBuilder& builder) {
 }
 
 void note_probe_error(Sighting& sighting, const Error& error) {
+  if (error.code == ErrorCode::kUnsupportedVersion) sighting.server_version = "0.2.0 or older";
   sighting.problem = error.message;
   sighting.remedy = error.code == ErrorCode::kUnauthorized ? error.remedy() : "";
 }
@@ -50,7 +51,7 @@ void Prober::probe(const NodeCard& self, bool promise, std::vector<Sighting> tar
     const auto address = net::Address::parse(round->sightings[index].address);
     if (!address) continue;
     ++round->open;
-    // An older node would close the connection on a probe, so its hello is awaited first.
+    // The hello identifies a node even if its response to the probe does not arrive.
     links_->call(*address, write_ping, kProbeTimeoutMs,
                  [this, round, index, address = *address](const Result<NodeFrame>& pong) {
                    if (round->alive.expired()) return;
@@ -67,14 +68,12 @@ void Prober::greeted(const std::shared_ptr<Round>& round, std::size_t index,
   const auto hello = links_->hello_at(address);
   if (!hello) return round->finish_one();
   Sighting& sighting = round->sightings[index];
-  sighting.old_version = (hello->abilities & kAnswersProbes) == 0;
+  sighting.server_version = hello->server_version;
   if (const auto cluster_id = Uuid::parse(hello->cluster_id)) {  // in case no more is learned
     sighting.answer = {
         .card = {.endpoint = {.node = hello->node, .incarnation = hello->incarnation},
-                 .cluster_id = *cluster_id,
-                 .admitted = sighting.old_version}};
+                 .cluster_id = *cluster_id}};
   }
-  if (sighting.old_version) return round->finish_one();
   const auto bytes = encode(Probe{sighting.listed, round->promise, sighting.expected_node,
                                   sighting.address, round->self});
   const auto fill = [&bytes](flatbuffers::FlatBufferBuilder& builder) {

@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "data_generated.h"
-#include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/subscription_rules.h"
 #include "server/metadata/controller_shell.h"
 
@@ -164,13 +163,6 @@ void Controller::ensure_subscription(TopicName topic, SubscriptionSpec spec,
 }
 
 void Controller::propose_subscription(SubscriptionProposal proposal, SubscriptionDone done) {
-  // An older controller would ignore the policy and create the subscription without it.
-  if (proposal.delivery != DeliveryPolicy{}) {
-    if (auto status = require_feature_level(*image(), FeatureLevel::kSafeDefaults,
-                                            "a queue or a delivery setting");
-        !status)
-      return done(std::unexpected(std::move(status.error())));
-  }
   shell_->propose(proposal, [proposal, done = std::move(done)](ControllerCompletion c) mutable {
     if (auto known = known_subscription(c, proposal)) return done(std::move(known));
     subscription_answer(std::move(proposal.topic), std::move(proposal.spec.name),
@@ -179,10 +171,6 @@ void Controller::propose_subscription(SubscriptionProposal proposal, Subscriptio
 }
 
 void Controller::alter_subscription(SubscriptionAlteration alteration, SubscriptionDone done) {
-  if (auto status =
-          require_feature_level(*image(), FeatureLevel::kSafeDefaults, "altering a subscription");
-      !status)
-    return done(std::unexpected(std::move(status.error())));
   auto answer = subscription_answer(alteration.topic, alteration.name, std::move(done));
   shell_->propose(std::move(alteration), std::move(answer));
 }

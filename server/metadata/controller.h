@@ -143,7 +143,7 @@ class Controller {
   void ensure_subscription(TopicName topic, SubscriptionSpec spec, SubscriptionDone done);
   // Does one of the two above, depending on `if_exists`, with all options of the proposal.
   void propose_subscription(SubscriptionProposal proposal, SubscriptionDone done);
-  // Returns the changed subscription, kUnknownSubscription, kBadArgument or kUnsupportedVersion.
+  // Returns the changed subscription, kUnknownSubscription or kBadArgument.
   void alter_subscription(SubscriptionAlteration alteration, SubscriptionDone done);
   // kUnknownTopic, kBadName, kProducerConflict (another instance type), kLimitReached,
   // kCreationNotAllowed. Where nobody leads, a single one goes on in its session, and a multiple

@@ -29,9 +29,8 @@ Error no_longer_decides() {
 }
 
 // A node with a Raft peer joins before it registers a start, so an unknown one has been removed.
-// The controller is exempt, because it may have created or restored the metadata. So are versions
-// before 0.3.0, which send neither `starts` nor `new_peer`. This covers the removals before feature
-// level 3, which are not in Image::removed_nodes.
+// The controller is exempt, because it may have created or restored the metadata. So is a fork,
+// which sends no `starts`. This covers the removals that are not in Image::removed_nodes.
 Status check_not_removed(const Image& image, const Wish& wish, NodeId controller) {
   const auto* node = wish.get_if<RegisterNodeCommand>();
   if (node == nullptr || node->node_id == controller || image.find_node(node->node_id)) return {};
@@ -125,6 +124,7 @@ bool ControllerCore::fill_batch() {
   std::vector<EntryBytes> entries;
   while (!waiting_.empty() && entries.size() < limits::kMaxMetadataAppendEntries &&
          batch_bytes_ < limits::kMaxMetadataAppendBytes) {
+    raise_unserved_level(entries);
     if (can_combine(0) && can_combine(1)) {
       evaluate_combined(entries);
       continue;
@@ -144,9 +144,26 @@ bool ControllerCore::fill_batch() {
   return true;
 }
 
+// No command is evaluated below the oldest served level. Stored metadata rises to it without
+// waiting for offline nodes, which must be upgraded before they return. A new cluster has no nodes
+// yet, and starts at the highest level.
+void ControllerCore::raise_unserved_level(std::vector<EntryBytes>& entries) {
+  if (draft_->feature_level >= kOldestServedLevel || draft_->cluster_id.is_zero()) return;
+  const FeatureLevel level = draft_->nodes.empty() ? kSupportedFeatureLevel : kOldestServedLevel;
+  // The core draws no random numbers, so the next proposal supplies the id and the time.
+  const Proposal& next = waiting_.front();
+  const EntryHead head{{~next.command_id.hi, ~next.command_id.lo},
+                       draft_->cluster_id,
+                       next.time_us,
+                       draft_->chain_hash};
+  entries.push_back(encode_entry(head, RaiseFeatureLevelCommand::for_all_nodes(*draft_, level)));
+  batch_bytes_ += entries.back().size();
+  [[maybe_unused]] const Result<Outcome> outcome = apply_in_place(entries.back());
+  assert(outcome && outcome->status);
+}
+
 bool ControllerCore::can_combine(std::size_t position) const {
-  if (position >= waiting_.size() || draft_->feature_level < FeatureLevel::kLongRunning)
-    return false;
+  if (position >= waiting_.size()) return false;
   const Proposal& proposal = waiting_[position];
   return PartitionChanges::can_combine(proposal) && !draft_->commands.find(proposal.command_id) &&
          (proposal.decided_in == 0 || proposal.decided_in == epoch_);

@@ -124,6 +124,7 @@ class ControllerCore {
   // ---- Leading ----
   void pump();
   bool fill_batch();
+  void raise_unserved_level(std::vector<EntryBytes>& entries);
   bool can_combine(std::size_t position) const;
   void evaluate_combined(std::vector<EntryBytes>& entries);
   ControllerCompletion evaluate(const Proposal& proposal, std::vector<EntryBytes>& entries);

@@ -19,16 +19,7 @@ namespace andyx::server {
 namespace {
 
 constexpr std::uint32_t kSnapshotVersion = 7;
-constexpr std::uint32_t kBelowLevel3 = 6;
-constexpr std::uint32_t kWithoutFeatureLevel = 5;
-constexpr std::uint32_t kWithoutIdentities = 4;
-
-// Returns the oldest format that can hold the image, so that older nodes can read it.
-std::uint32_t format_for(const Image& image) {
-  if (image.feature_level >= FeatureLevel::kSecondFailure) return kSnapshotVersion;
-  if (image.feature_level != FeatureLevel::kInitial) return kBelowLevel3;
-  return image.identities.empty() ? kWithoutIdentities : kWithoutFeatureLevel;
-}
+constexpr std::uint32_t kOldestSnapshotVersion = 4;
 
 using flatbuffers::FlatBufferBuilder;
 using flatbuffers::Offset;
@@ -554,7 +545,7 @@ SharedBytes encode_snapshot(const Image& image, SnapshotMargins margins) {
   const auto scope_vector = out.CreateVector(scopes);
   const wire::Id128 cluster_id = to_wire(image.cluster_id);
   out.Finish(wire::CreateImageSnapshot(
-      out, format_for(image), &cluster_id, image.position, image.chain_hash, image.next_topic_id,
+      out, kSnapshotVersion, &cluster_id, image.position, image.chain_hash, image.next_topic_id,
       image.next_partition_id, image.next_subscription_id, image.next_producer_id, node_vector,
       topic_vector, command_vector, image.hash(), scope_vector, image.balancing_paused, image.group,
       identity_vector, static_cast<std::uint32_t>(image.feature_level), relocation_vector,
@@ -570,7 +561,7 @@ Result<std::shared_ptr<const Image>> decode_snapshot(ByteSpan bytes) {
                                  static_cast<flatbuffers::uoffset_t>(bytes.size() / 8 + 1));
   if (!verifier.VerifyBuffer<wire::ImageSnapshot>()) return damaged();
   const auto& snapshot = *flatbuffers::GetRoot<wire::ImageSnapshot>(bytes.data());
-  if (snapshot.version() < kWithoutIdentities || snapshot.version() > kSnapshotVersion) {
+  if (snapshot.version() < kOldestSnapshotVersion || snapshot.version() > kSnapshotVersion) {
     return fail(ErrorCode::kUnsupportedVersion,
                 "the metadata snapshot has version " + std::to_string(snapshot.version()) +
                     ", but this version of Andy X supports versions up to " +

@@ -126,7 +126,6 @@ void ClusterCore::follow_nodes(std::int64_t now_ms) {
 
 void ClusterCore::follow_verdicts(std::int64_t now_ms) {
   if (verdicts_.update(*image_, now_ms)) update_ailing(now_ms);
-  if (image_->feature_level < FeatureLevel::kVersion070) return;
   for (const NodeRecord& node : image_->nodes) {
     const auto found = verdicts_.findings().find(node.id);
     const bool is_in_effect = found != verdicts_.findings().end() && found->second.is_in_effect;
@@ -136,16 +135,10 @@ void ClusterCore::follow_verdicts(std::int64_t now_ms) {
   }
 }
 
-// Below feature level 5, a verdict is not stored, so it only moves mains.
 void ClusterCore::update_ailing(std::int64_t now_ms) {
   std::set<NodeId> ailing = unfit_;
   for (const NodeRecord& node : image_->nodes) {
     if (node.alive && node.is_demoted()) ailing.insert(node.id);
-  }
-  for (const auto& [node, finding] : verdicts_.findings()) {
-    if (image_->feature_level < FeatureLevel::kVersion070 && finding.is_in_effect &&
-        sessions_.contains(node))
-      ailing.insert(node);
   }
   std::set<NodeId> starting = verdicts_.starting();
   if (ailing == view_.ailing && starting == view_.starting) return;
@@ -336,7 +329,7 @@ void ClusterCore::raise_feature_level(std::int64_t now_ms) {
   for (const NodeRecord& node : image_->nodes) {
     const auto session = sessions_.find(node.id);
     if (session == sessions_.end()) return;
-    if (session->second.health.holds_upgrade && can_be_held(image_->feature_level)) return;
+    if (session->second.health.holds_upgrade) return;
     raise.level = std::min(raise.level, session->second.health.feature_level);
     if (raise.level <= image_->feature_level) return;
     raise.nodes.push_back({node.id, node.incarnation});
@@ -447,11 +440,9 @@ std::set<NodeId> ClusterCore::with_starting(std::set<NodeId> nodes) const {
   return nodes;
 }
 
-// A demoted node is still a better main than one that hangs or stops. An election can prefer the
-// healthy nodes only if the verdicts are stored.
+// A demoted node is still a better main than one that hangs or stops.
 const std::set<NodeId>& ClusterCore::worse_mains_than(NodeId node) const {
-  const bool stores_verdicts = image_->feature_level >= FeatureLevel::kVersion070;
-  return stores_verdicts && unfit_.contains(node) ? unfit_ : view_.ailing;
+  return unfit_.contains(node) ? unfit_ : view_.ailing;
 }
 
 bool ClusterCore::leads_movable(NodeId node, const std::set<NodeId>& worse) const {

@@ -34,8 +34,8 @@ struct NodeHealth {
   bool stopping = false;                   // it goes, and waits until it counts as lost
   bool metadata_stopped = false;           // follows no more
   std::optional<MeasuredLoad> load;
-  FeatureLevel feature_level = FeatureLevel::kInitial;  // the highest that it supports
-  std::uint64_t connection = 0;                         // on which the heartbeat arrived
+  FeatureLevel feature_level{};  // the highest that it supports
+  std::uint64_t connection = 0;  // on which the heartbeat arrived
   DiskUse disks{};
   std::vector<PartitionId> unready_indexes{};
   bool holds_upgrade = false;

@@ -37,7 +37,7 @@ std::optional<FormationStep> join_existing(const NodeCard& self, const Uuid& dis
                (card.cluster_id == self.fork_of || sighting.answer->recorded_disk != disk_id)) {
       blocked = wait_for(member + ", which is not a fork that includes this data directory",
                          "Set --join to the new addresses of the forked copies.");
-    } else if (card.position == 0 && !card.has_controller && !sighting.old_version) {
+    } else if (card.position == 0 && !card.has_controller) {
       blocked = wait_for(
           member + ", but has not received its metadata yet",
           "Start the cluster's other nodes. If a new cluster has lost its first node before any node became ready, it has no data: empty all data directories and start again.");

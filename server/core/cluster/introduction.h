@@ -91,10 +91,9 @@ struct Sighting {
   NodeId expected_node = 0;
   std::optional<ProbeAnswer> answer{};  // empty: no response
   std::string problem{};                // why there is no answer, or an incomplete one
-  // The node runs a version before 0.3.0, so the answer has only its ids and incarnation.
-  bool old_version = false;
-  bool refused = false;  // nothing listens at the address
-  std::string remedy{};  // set if the node has rejected this one as unauthorized
+  std::string server_version{};         // empty: it has not responded to the hello
+  bool refused = false;                 // nothing listens at the address
+  std::string remedy{};                 // set if the node has rejected this one as unauthorized
 };
 
 std::vector<std::uint8_t> encode(const Probe& probe);

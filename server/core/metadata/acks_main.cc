@@ -31,8 +31,6 @@ bool has_recent_acks_main(const Topic& topic, TimeUs now_us) {
 }
 
 Outcome NoteAcksMainCommand::apply(Image& image, TimeUs time_us) const {
-  if (auto status = require_feature_level(image, kLevel, "a record of acks main"); !status)
-    return {.status = status};
   const auto topic = image.find_topic(topic_id);
   if (!topic) return unknown_topic(topic_id);
   if (!is_acks_main_note_due(*topic, time_us)) return {};

@@ -37,8 +37,6 @@ Status check_acl_room(const Image& image, const std::set<Acl>& added) {
 }  // namespace
 
 Outcome CreateAclsCommand::apply(Image& image, TimeUs) const {
-  if (auto status = require_feature_level(image, FeatureLevel::kSafeDefaults, "an ACL"); !status)
-    return {.status = status};
   std::set<Acl> added;
   for (const Acl& acl : acls) {
     if (auto status = check_acl(acl); !status) return {.status = status};
@@ -50,8 +48,6 @@ Outcome CreateAclsCommand::apply(Image& image, TimeUs) const {
 }
 
 Outcome DeleteAclsCommand::apply(Image& image, TimeUs) const {
-  if (auto status = require_feature_level(image, FeatureLevel::kSafeDefaults, "an ACL"); !status)
-    return {.status = status};
   for (const Acl& acl : acls) {
     if (image.acls.find(acl)) image.acls.erase(acl);
   }

@@ -61,7 +61,6 @@ void follow_assignments(Topic& topic, std::uint32_t factor) {
 }
 
 Status assign_replicas(Image& image, const AssignReplicasCommand& command) {
-  ANDYX_TRY(require_feature_level(image, FeatureLevel::kLongRunning, "a reassignment"));
   const auto found = find_partition(image, command.topic_id, command.partition);
   ANDYX_TRY(found);
   ANDYX_TRY(check_assignment(image, *found, command.replicas));

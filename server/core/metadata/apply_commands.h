@@ -22,9 +22,6 @@ void put_topics(Image& image, std::vector<std::shared_ptr<const Topic>> topics);
 // Gives an existing topic these effective settings, and its partitions the min-in-sync among them.
 void set_effective(const Image& image, Topic& topic, const EffectiveSettings& effective);
 
-// Returns kUnsupportedVersion if the cluster has not reached the feature level that `what` needs.
-Status require_feature_level(const Image& image, FeatureLevel needed, std::string_view what);
-
 // Returns kUnknownNode, or kBadArgument if the node has another incarnation by now.
 Result<std::shared_ptr<const NodeRecord>> find_incarnation(const Image& image, NodeId id,
                                                            std::uint64_t incarnation);
@@ -43,9 +40,6 @@ void forget_group_configs(Image& image, const LevelPath& gone);
 // Removes the soft-deleted schemas there, so that a later tenant of that name cannot read them.
 // Returns kNotEmpty if there are others.
 Status forget_schemas(Image& image, const LevelPath& gone);
-
-// Returns kUnsupportedVersion for a valid topic name that older nodes of the cluster would reject.
-Status check_topic_name_supported(const Image& image, std::string_view name);
 
 // Returns the own settings of the topic `name`, which need not exist yet, after `change`.
 Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSettings own,

@@ -38,10 +38,6 @@ std::uint64_t hash_content(const GroupConfig& config) {
 }
 
 Outcome ConfigureGroupCommand::apply(Image& image, TimeUs) const {
-  if (auto status =
-          require_feature_level(image, FeatureLevel::kSafeDefaults, "a group configuration");
-      !status)
-    return {.status = status};
   GroupConfigs changed = image.group_configs;
   for (const auto& [key, value] : values) {
     if (group.size() > limits::kMaxKafkaConfigBytes ||

@@ -5,6 +5,7 @@
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/client_quotas.h"
 #include "server/core/metadata/external_name.h"
+#include "server/core/metadata/replay_rules.h"
 
 namespace andyx::server {
 namespace {
@@ -46,52 +47,31 @@ Status check_verifiers(const auth::Verifier& sha256, const auth::Verifier& sha51
   return check_verifier(sha512, kScramSha512);
 }
 
-// Returns no verifier while the cluster may have older nodes, because they ignore this member.
 auth::Verifier if_supported(const Image& image, const auth::Verifier& sha512) {
-  return image.feature_level >= FeatureLevel::kSafeDefaults ? sha512 : auth::Verifier{};
+  return follows_rule(image, ReplayRule::kUsersHaveSha512Verifiers) ? sha512 : auth::Verifier{};
 }
 
 // Checks the name of a user or token. Only a user without a password can have any name that a
-// certificate or an identity provider chooses, and older nodes reject those names.
-Status check_name_of(const Image& image, const IdentitySpec& spec) {
+// certificate or an identity provider chooses.
+Status check_name_of(const IdentitySpec& spec) {
   Status simple = check_identity_name(spec.name);
   if (simple || spec.token || spec.verifier.iterations != 0) return simple;
-  if (auto valid = check_external_name(spec.name); !valid) return valid;
-  return require_feature_level(image, FeatureLevel::kSafeDefaults, "the user name " + spec.name);
+  return check_external_name(spec.name);
 }
 
-// Older nodes reject a grant on a topic name that only Kafka's rules allow.
-Status check_granted_topic(const Image& image, std::string_view place) {
-  if (place.ends_with('*')) place.remove_suffix(1);
-  const std::string_view last = place.substr(place.rfind('/') + 1);
-  return last.empty() ? Status{} : check_topic_name_supported(image, last);
-}
-
-Status require_namespaces(const Image& image) {
-  return require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka namespace");
-}
-
-Status check_namespace_of(const Image& image, const IdentitySpec& spec) {
+Status check_namespace_of(const IdentitySpec& spec) {
   if (spec.kafka_namespace.empty()) return {};
-  if (auto usable = require_namespaces(image); !usable) return usable;
   return check_namespace(spec.kafka_namespace);
 }
 
-Status check_grants(const Image& image, const Grants& grants) {
+Status check_grants(const Grants& grants) {
   if (auto good = check_grant_count(grants); !good) return good;
   for (const Grant& grant : grants) {
     if (auto good = check_place(grant.place); !good) return good;
-    if (auto usable = check_granted_topic(image, grant.place); !usable) return usable;
-    if (grant.roles == role::kPlaceholder && image.feature_level >= FeatureLevel::kLongRunning)
-      continue;
+    if (grant.roles == role::kPlaceholder) continue;
     if ((grant.roles & ~(role::kAll | role::kMonitor | role::kRemoved)) != 0)
       return fail(ErrorCode::kBadArgument, "a grant contains an unknown role",
                   "Specify a sum of 1 (admin), 2 (produce), 4 (consume) and 8 (monitor).");
-    if ((grant.roles & role::kMonitor) == 0) continue;
-    if (auto usable =
-            require_feature_level(image, FeatureLevel::kSafeDefaults, "the monitor permission");
-        !usable)
-      return usable;
   }
   return {};
 }
@@ -117,8 +97,8 @@ void put_identity(Image& image, TimeUs created_us, IdentitySpec spec) {
 Outcome CreateIdentityCommand::apply(Image& image, TimeUs time_us) const {
   const auth::Verifier sha512 = if_supported(image, spec.verifier_sha512);
   for (const Status& good :
-       {check_name_of(image, spec), check_verifiers(spec.verifier, sha512),
-        check_grants(image, spec.grants), check_namespace_of(image, spec),
+       {check_name_of(spec), check_verifiers(spec.verifier, sha512), check_grants(spec.grants),
+        check_namespace_of(spec),
         check_bytes("the description", spec.description, limits::kMaxDescriptionBytes),
         check_bytes("the producer name", spec.producer, limits::kMaxNameBytes),
         check_bytes("the subscription name", spec.subscription, limits::kMaxNameBytes)}) {
@@ -149,7 +129,7 @@ Outcome AlterIdentityCommand::apply(Image& image, TimeUs) const {
   if (!found) return unknown_identity(name);
   if (hash_content(*found) != seen) return changed_meanwhile(name);
   const auth::Verifier sha512 = if_supported(image, verifier_sha512);
-  for (const Status& good : {check_verifiers(verifier, sha512), check_grants(image, grants)}) {
+  for (const Status& good : {check_verifiers(verifier, sha512), check_grants(grants)}) {
     if (!good) return {.status = good};
   }
   IdentitySpec spec = found->spec;
@@ -157,13 +137,12 @@ Outcome AlterIdentityCommand::apply(Image& image, TimeUs) const {
     spec.verifier = verifier;
     spec.verifier_sha512 = sha512;  // the old one would still accept the old password
   }
-  if (auto good = check_name_of(image, spec); !good) return {.status = good};
+  if (auto good = check_name_of(spec); !good) return {.status = good};
   if (expires_us >= 0) spec.expires_us = expires_us;
   spec.grants = changed_grants(std::move(spec.grants), grants);
-  if (auto good = check_grants(image, spec.grants); !good) return {.status = good};
+  if (auto good = check_grants(spec.grants); !good) return {.status = good};
   for (const auto& [key, value] : quotas) {
     if (key != kKafkaNamespaceSetting) continue;
-    if (auto usable = require_namespaces(image); !usable) return {.status = usable};
   }
   if (auto good = change_user_settings(spec, quotas); !good) return {.status = good};
   put_identity(image, found->created_us, std::move(spec));
@@ -198,7 +177,7 @@ void forget_grants(Image& image, const LevelPath& gone) {
     // The user stays in its tenant. Otherwise, it would gain what the listeners' namespaces allow
     // users of no tenant.
     if (spec.grants.empty() && spec.kafka_namespace.empty() &&
-        image.feature_level >= FeatureLevel::kLongRunning)
+        follows_rule(image, ReplayRule::kUserWithoutGrantsKeepsTenant))
       spec.grants.push_back({owner, role::kPlaceholder});
     if (spec.token && !allows)
       image.identities.erase(std::string_view(spec.name));

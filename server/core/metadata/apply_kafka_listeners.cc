@@ -28,11 +28,7 @@ Status check_listeners(const std::vector<KafkaListener>& listeners) {
 }  // namespace
 
 Outcome SetKafkaListenersCommand::apply(Image& image, TimeUs) const {
-  for (const Status& valid :
-       {require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka listener"),
-        check_listeners(listeners)}) {
-    if (!valid) return {.status = valid};
-  }
+  if (auto valid = check_listeners(listeners); !valid) return {.status = valid};
   const auto known = find_incarnation(image, node_id, incarnation);
   if (!known) return {.status = std::unexpected(known.error())};
   auto changed = std::make_shared<NodeRecord>(**known);

@@ -12,6 +12,7 @@
 #include "server/core/metadata/lineage.h"
 #include "server/core/metadata/removed_nodes.h"
 #include "server/core/metadata/replacement.h"
+#include "server/core/metadata/replay_rules.h"
 #include "server/core/metadata/topic_growth.h"
 #include "server/core/metadata/unknown_node.h"
 #include "server/core/metadata/zone_map.h"
@@ -33,7 +34,7 @@ void take_incarnation(Image& image, const RegisterNodeCommand& command, bool out
     const auto only = [node](NodeId other) { return other == node; };
     // A reassignment can give one partition fewer replicas than its topic has.
     const bool is_single =
-        image.feature_level >= FeatureLevel::kLongRunning && record.replicas.size() == 1;
+        follows_rule(image, ReplayRule::kSingleReplicaStaysInSync) && record.replicas.size() == 1;
     return (is_single || topic.replication_factor == 1 || topic.async) &&
            std::ranges::all_of(record.in_sync, only) && std::ranges::all_of(record.eligible, only);
   };
@@ -93,7 +94,9 @@ Status check_not_ended(const NodeRecord& known, const RegisterNodeCommand& comma
               "Stop the outdated process of that node.");
 }
 
-bool checks_disks(const Image& image) { return image.feature_level >= FeatureLevel::kSafeDefaults; }
+bool checks_disks(const Image& image) {
+  return follows_rule(image, ReplayRule::kRegistrationsCheckDisks);
+}
 
 Status check_replacement(const Image& image, const NodeRecord& known) {
   if (known.alive) {
@@ -143,7 +146,7 @@ Status check_node(const Image& image, const RegisterNodeCommand& command) {
   if (const auto removed = image.removed_nodes.find(command.disk_id))
     return std::unexpected(removed_node_error(removed->id));
   if (const auto owner = other_owner_of_disk(image, command.node_id, command.disk_id);
-      owner && image.feature_level >= FeatureLevel::kSecondFailure) {
+      owner && follows_rule(image, ReplayRule::kDiskHasOneNodeId)) {
     return fail(ErrorCode::kNodeConflict,
                 which + " has the data directory of node " + std::to_string(*owner),
                 "Specify --node-id " + std::to_string(*owner) +
@@ -157,7 +160,7 @@ Status check_node(const Image& image, const RegisterNodeCommand& command) {
   }
   if (const auto known = image.nodes.find(command.node_id)) {
     const bool same_disk = known->disk_id == command.disk_id;
-    if (same_disk || (command.empty && checks_disks(image))) {
+    if (same_disk || command.empty) {
       if (auto status = check_not_ended(*known, command); !status) return status;
       if (!same_disk) return check_replacement(image, *known);
       return checks_disks(image) ? check_old_copy(image, *known, command) : Status{};
@@ -212,7 +215,7 @@ Outcome RegisterNodeCommand::apply(Image& image, TimeUs time_us) const {
   node.peer_port = peer_port;
   node.roles = roles;
   node.peer_life = peer_life;
-  if (image.feature_level >= FeatureLevel::kSafeDefaults) {
+  if (follows_rule(image, ReplayRule::kRegistrationsHaveZones)) {
     if (auto status = check_zone_name(zone); !status) return {.status = status};
     node.zone = zone;
   }

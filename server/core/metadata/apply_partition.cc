@@ -8,6 +8,7 @@
 #include "protocol/base/count_text.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/metadata/key_versions.h"
+#include "server/core/metadata/replay_rules.h"
 #include "server/core/metadata/successors.h"
 #include "server/core/replication/record_rules.h"
 
@@ -95,8 +96,9 @@ Result<PartitionRecord> record_after(const Image& image, const ChangeInSyncComma
   const auto found = find_partition(image, command.topic_id, command.partition);
   if (!found) return std::unexpected(found.error());
   ReplicationRecord record = replication_record(image, *found->record);
-  const Leavers leavers =
-      image.feature_level >= FeatureLevel::kVersion070 ? Leavers::kTogether : Leavers::kInTurn;
+  const Leavers leavers = follows_rule(image, ReplayRule::kReplicasLeaveTogether)
+                              ? Leavers::kTogether
+                              : Leavers::kInTurn;
   if (auto status = change_in_sync(record, command.proposal, leavers); !status)
     return std::unexpected(status.error());
   PartitionRecord changed = *found->record;
@@ -108,10 +110,6 @@ Result<PartitionRecord> record_after(const Image& image, const ChangeInSyncComma
 }
 
 Outcome ReportDiscardedCommand::apply(Image& image, TimeUs time_us) const {
-  if (auto status = require_feature_level(image, FeatureLevel::kSafeDefaults,
-                                          "a report of discarded messages");
-      !status)
-    return {.status = status};
   const auto found = find_partition(image, topic_id, partition);
   if (!found) return {.status = std::unexpected(found.error())};
   if (range.epoch == 0 || range.from >= range.to)
@@ -174,9 +172,6 @@ Outcome ElectMainsCommand::apply(Image& image, TimeUs) const {
 }
 
 Result<PartitionRecord> record_after(const Image& image, const LoseReplicaCommand& command) {
-  if (auto status = require_feature_level(image, FeatureLevel::kLongRunning, "a lost replica");
-      !status)
-    return std::unexpected(status.error());
   const auto found = find_partition(image, command.topic_id, command.partition);
   if (!found) return std::unexpected(found.error());
   if (command.main_epoch != found->record->main_epoch)
@@ -206,7 +201,7 @@ Outcome LoseReplicaCommand::apply(Image& image, TimeUs time_us) const {
 }
 
 Outcome ChangePartitionsCommand::apply(Image& image, TimeUs time_us) const {
-  Status status = require_feature_level(image, FeatureLevel::kLongRunning, "a batch of changes");
+  Status status;
   // A copy of the image would share its pages again, so a rejection is undone from this list.
   std::vector<std::pair<TopicId, PartitionRecord>> replaced;
   replaced.reserve(in_sync.size() + elections.size() + replicas.size() + losses.size());

@@ -7,6 +7,7 @@
 
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/partition_replication.h"
+#include "server/core/metadata/replay_rules.h"
 
 namespace andyx::server {
 
@@ -27,7 +28,7 @@ Result<FoundPartition> find_partition(const Image& image, TopicId topic, std::ui
 inline std::uint32_t min_in_sync_for(const Image& image, const Topic& topic,
                                      const PartitionRecord& partition) {
   const std::uint32_t wanted = topic.wanted_min_in_sync(partition);
-  if (image.feature_level < FeatureLevel::kSecondFailure || !partition.is_reassigning())
+  if (!follows_rule(image, ReplayRule::kReassignmentKeepsMinInSync) || !partition.is_reassigning())
     return wanted;
   const bool is_awaited = std::ranges::any_of(partition.assigned, [&](NodeId id) {
     const auto node = image.find_node(id);

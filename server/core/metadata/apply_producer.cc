@@ -5,6 +5,7 @@
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/command.h"
+#include "server/core/metadata/replay_rules.h"
 
 namespace andyx::server {
 namespace {
@@ -79,7 +80,7 @@ void put(Image& image, Topic topic, ProducerRecord record) {
 // them. Microseconds since 1970 are also exact as numbers in JavaScript.
 ProducerId allocate_producer_ids(Image& image, std::uint32_t count, TimeUs time_us) {
   ProducerId first = image.next_producer_id;
-  if (image.feature_level >= FeatureLevel::kLongRunning && time_us > 0)
+  if (follows_rule(image, ReplayRule::kProducerIdsFollowClock) && time_us > 0)
     first = std::max(first, static_cast<ProducerId>(time_us));
   image.next_producer_id = first + count;
   return first;

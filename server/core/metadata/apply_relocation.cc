@@ -15,9 +15,6 @@ void leave_behind(Image& image, const SetProposal::Member& node) {
 }
 
 Outcome RelocateCommand::apply(Image& image, TimeUs) const {
-  if (auto status = require_feature_level(image, FeatureLevel::kSafeDefaults, "a relocation");
-      !status)
-    return {.status = status};
   const Uuid lineage = lineage_of(image.relocations);
   const bool leaves_more = std::ranges::any_of(absent, [&](const SetProposal::Member& member) {
     const auto node = image.find_node(member.node);

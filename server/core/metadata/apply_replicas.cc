@@ -89,12 +89,10 @@ Status check_leaves(const PartitionRecord& partition, NodeId node) {
 }
 
 // Returns true if the command ends the partition's move and keeps both of its replicas. Such a
-// command specifies only the source of the move. Older nodes reject it.
-bool keeps_source(const Image& image, const PartitionRecord& partition,
-                  const ChangeReplicasCommand& command) {
-  return image.feature_level >= FeatureLevel::kSafeDefaults && command.add == 0 &&
-         command.remove == 0 && command.demote == 0 && command.moving_from != 0 &&
-         command.moving_from == partition.moving_from;
+// command specifies only the source of the move.
+bool keeps_source(const PartitionRecord& partition, const ChangeReplicasCommand& command) {
+  return command.add == 0 && command.remove == 0 && command.demote == 0 &&
+         command.moving_from != 0 && command.moving_from == partition.moving_from;
 }
 
 Status check_change(const Image& image, const Topic& topic, const PartitionRecord& partition,
@@ -106,7 +104,7 @@ Status check_change(const Image& image, const Topic& topic, const PartitionRecor
                                          std::to_string(command.version));
   }
   if (command.add != 0) return check_add(image, partition, command);
-  if (keeps_source(image, partition, command)) return {};
+  if (keeps_source(partition, command)) return {};
   if (command.remove == 0 && command.demote == 0)
     return no_good("the request specifies no change",
                    "Specify a replica to add, remove or demote.");
@@ -145,7 +143,7 @@ Result<PartitionRecord> record_after(const Image& image, const ChangeReplicasCom
     return std::unexpected(status.error());
   }
   PartitionRecord changed = *found->record;
-  if (keeps_source(image, changed, command)) changed.moving_from = 0;
+  if (keeps_source(changed, command)) changed.moving_from = 0;
   if (const NodeId node = command.add; node != 0) {
     changed.replicas.push_back(node);
     changed.moving_from = command.moving_from;

@@ -28,7 +28,6 @@ std::unexpected<Error> subject_has_changed() {
 
 // Returns a copy of the registry to change.
 Result<SchemaRegistry> begin_schema_change(const Image& image, const SubjectRevision& checked) {
-  ANDYX_TRY(require_feature_level(image, FeatureLevel::kLongRunning, "the schema registry"));
   SchemaRegistry registry = schemas_of(image);
   if (registry.revision_of(checked.name_space, checked.subject) != checked)
     return subject_has_changed();
@@ -123,7 +122,6 @@ void retire_schema(SchemaRegistry& registry, const std::string& name_space, Sche
 }
 
 Status reserve_schema_id(Image& image, const RegisterSchemaCommand& command) {
-  ANDYX_TRY(require_feature_level(image, FeatureLevel::kSecondFailure, "reserving a schema id"));
   auto registry = begin_schema_change(image, command.checked);
   ANDYX_TRY(registry);
   SchemaRecord schema = command.schema;

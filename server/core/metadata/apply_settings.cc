@@ -31,17 +31,12 @@ constexpr std::pair<std::string_view, std::string_view> kCommandsForKafkaNames[]
 };
 
 // All of them, or none.
-Result<OwnSettings> with_settings(const Image& image, OwnSettings own,
-                                  const SettingChanges& changes, const LevelPath& path) {
+Result<OwnSettings> with_settings(OwnSettings own, const SettingChanges& changes,
+                                  const LevelPath& path) {
   for (const auto& [asked, wanted] : changes) {
     const auto key = find_setting(asked, path.level);
     if (!key) return std::unexpected(key.error());
     const std::string name((*key)->key);
-    ANDYX_TRY(require_feature_level(image, (*key)->needs, "the setting " + name));
-    // Earlier versions accept only false, and not on a topic.
-    if (name == setting::kSchemaValidation &&
-        (path.level == Level::kTopic || check_value(**key, wanted).value_or("false") != "false"))
-      ANDYX_TRY(require_feature_level(image, FeatureLevel::kLongRunning, "schema validation"));
     if (wanted.empty()) {
       own.values.erase(name);
       continue;
@@ -84,10 +79,9 @@ bool is_kafka_config(const std::pair<std::string, std::string>& entry) {
   return entry.first.starts_with(setting::kKafkaPrefix);
 }
 
-Status store_kafka_configs(const Image& image, OwnSettings& own, const SettingChanges& changes,
-                           std::size_t max_count) {
+Status store_kafka_configs(OwnSettings& own, const SettingChanges& changes, std::size_t max_count) {
   for (const auto& [key, value] : changes | std::views::filter(is_kafka_config)) {
-    const std::size_t max_bytes = max_kafka_config_bytes(key, image.feature_level);
+    const std::size_t max_bytes = max_kafka_config_bytes(key);
     if (key.size() + value.size() > max_bytes) {
       return fail(ErrorCode::kBadArgument, "the configuration " + quoted(key) + " is longer than " +
                                                std::to_string(max_bytes) + " bytes");
@@ -177,8 +171,7 @@ Status put_settings(Image& image, const LevelPath& path, OwnSettings own, TimeUs
   ANDYX_TRY(check_remote_topics(image, changed));
   // One topic can get the partitioner that fits its keys, but a scope's would misplace those of
   // others.
-  if (path.level != Level::kTopic || image.feature_level < FeatureLevel::kVisibleProblems)
-    ANDYX_TRY(check_indexed_partitioners(image, changed));
+  if (path.level != Level::kTopic) ANDYX_TRY(check_indexed_partitioners(image, changed));
   if (path.level == Level::kTenant && user_names_of(image, path) != user_names_of(changed, path))
     ANDYX_TRY(check_assigned_names(changed, path.path));
   image = std::move(changed);
@@ -208,8 +201,6 @@ Status replace_retention(OwnSettings& own, const std::optional<RetentionPolicy>&
 }
 
 Status set_default_retention(Image& image, const std::optional<RetentionPolicy>& policy) {
-  ANDYX_TRY(
-      require_feature_level(image, FeatureLevel::kSafeDefaults, "a default retention policy"));
   OwnSettings own = cluster_settings(image);
   ANDYX_TRY(replace_retention(own, policy));
   return put_policy(image, cluster_scope(), std::move(own));
@@ -217,13 +208,12 @@ Status set_default_retention(Image& image, const std::optional<RetentionPolicy>&
 
 Status configure_cluster_scope(Image& image, const TopicConfigChange& change, TimeUs time_us) {
   constexpr std::size_t kMaxBrokerConfigs = 10'000;
-  ANDYX_TRY(require_feature_level(image, FeatureLevel::kLongRunning, "a broker configuration"));
   SettingChanges native = change.settings;
   std::erase_if(native, is_kafka_config);
-  auto own = with_settings(image, cluster_settings(image), native,
-                           {Level::kTenant, std::string(kClusterPath)});
+  auto own =
+      with_settings(cluster_settings(image), native, {Level::kTenant, std::string(kClusterPath)});
   ANDYX_TRY(own);
-  ANDYX_TRY(store_kafka_configs(image, *own, change.settings, kMaxBrokerConfigs));
+  ANDYX_TRY(store_kafka_configs(*own, change.settings, kMaxBrokerConfigs));
   ANDYX_TRY(change_retention_limits(*own, {}, change));
   return put_settings(image, cluster_scope(), std::move(*own), time_us);
 }
@@ -276,25 +266,20 @@ Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSet
   std::erase_if(native, is_kafka_config);
   const auto before = inherited_retention(image, name, own);
   // What the topic inherits depends on the cleanup policy that it has after the change.
-  const auto changed = with_settings(image, own, native, LevelPath::of(name));
+  const auto changed = with_settings(own, native, LevelPath::of(name));
   const auto above = inherited_retention(image, name, changed.value_or(own));
   for (const Status& valid :
-       {require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka topic configuration"),
-        store_kafka_configs(image, own, change.settings, limits::kMaxKafkaConfigs),
+       {store_kafka_configs(own, change.settings, limits::kMaxKafkaConfigs),
         change_retention_limits(own, above ? above->policy : RetentionPolicy{}, change)}) {
     if (!valid) return std::unexpected(valid.error());
   }
   // A deleted key was given the limit that the topic inherited before the change.
   if (change.prefer_inherited && own.retention == (before ? before->policy : RetentionPolicy{}))
     own.retention.reset();
-  return with_settings(image, std::move(own), native, LevelPath::of(name));
+  return with_settings(std::move(own), native, LevelPath::of(name));
 }
 
 Outcome ConfigureTopicCommand::apply(Image& image, TimeUs time_us) const {
-  if (auto status =
-          require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka topic configuration");
-      !status)
-    return {.status = status};
   const auto topic = image.find_topic(topic_id);
   if (!topic) return unknown_topic(topic_id);
   auto own = changed_settings(topic->own, [&](const OwnSettings& before) {
@@ -309,12 +294,12 @@ Outcome SetSettingsCommand::apply(Image& image, TimeUs time_us) const {
   if (!where && where.error().code == ErrorCode::kUnknownTopic) {
     // Invalid settings are reported first, so that a client can check them before it creates the
     // topic.
-    const auto valid = with_settings(image, {}, settings, *LevelPath::parse(path));
+    const auto valid = with_settings({}, settings, *LevelPath::parse(path));
     if (!valid) return {.status = std::unexpected(valid.error())};
   }
   if (!where) return {.status = std::unexpected(where.error())};
   auto own = changed_settings(own_of(image, *where), [&](const OwnSettings& before) {
-    return with_settings(image, before, settings, *where);
+    return with_settings(before, settings, *where);
   });
   if (!own) return {.status = std::unexpected(own.error())};
   return {.status = put_settings(image, *where, std::move(*own), time_us, unused_topic)};

@@ -38,24 +38,18 @@ Status check_values(const SubscriptionSpec& spec) {
   return {};
 }
 
-Status check_policy(const Image& image, const SubscriptionSpec& spec,
-                    const DeliveryPolicy& policy) {
-  if (policy == DeliveryPolicy{}) return {};
-  if (Status supported = check_supported(image, policy); !supported) return supported;
+Status check_policy(const SubscriptionSpec& spec, const DeliveryPolicy& policy) {
   if (policy.queue && (spec.type != protocol::SubscriptionType::shared ||
                        spec.mode != protocol::SubscriptionMode::nonresilient)) {
     return fail(ErrorCode::kBadArgument, "a queue is always shared and nonresilient",
                 "Omit the mode, or specify another type than queue.");
   }
-  return require_feature_level(
-      image, FeatureLevel::kSafeDefaults,
-      policy.queue ? "the subscription type queue" : "a delivery setting on a subscription");
+  return {};
 }
 
-// Only the Kafka frontend proposes the name of a share group. Older nodes reject it as a bad name.
-Status check_subscription_name(const Image& image, const std::string& name) {
-  if (!is_share_group(name) || image.feature_level < FeatureLevel::kSafeDefaults)
-    return check_name(name, "the subscription name");
+// Only the Kafka frontend proposes the name of a share group.
+Status check_subscription_name(const std::string& name) {
+  if (!is_share_group(name)) return check_name(name, "the subscription name");
   if (name.size() <= kMaxShareSubscriptionNameBytes) return {};
   return fail(ErrorCode::kBadName,
               "the id of the share group makes its subscription name longer than " +
@@ -86,9 +80,9 @@ Status check_subscription_count(const Image& image, const Topic& topic) {
 
 Status check_create(const Image& image, const Topic& topic, const SubscriptionSpec& spec,
                     const DeliveryPolicy& policy) {
-  if (auto status = check_subscription_name(image, spec.name); !status) return status;
+  if (auto status = check_subscription_name(spec.name); !status) return status;
   if (auto status = check_values(spec); !status) return status;
-  if (auto status = check_policy(image, spec, policy); !status) return status;
+  if (auto status = check_policy(spec, policy); !status) return status;
   if (const auto existing = topic.subscriptions.find(std::string_view(spec.name))) {
     const std::string which = "subscription " + existing->name + " on topic " + topic.name.path();
     if (existing->type != spec.type || existing->mode != spec.mode ||
@@ -108,7 +102,7 @@ Status check_create(const Image& image, const Topic& topic, const SubscriptionSp
 }  // namespace
 
 Status check_new_subscription(const Image& image, const Topic& topic, const std::string& name) {
-  if (auto status = check_subscription_name(image, name); !status) return status;
+  if (auto status = check_subscription_name(name); !status) return status;
   return check_subscription_count(image, topic);
 }
 
@@ -138,10 +132,6 @@ Outcome CreateSubscriptionCommand::apply(Image& image, TimeUs time_us) const {
 }
 
 Outcome AlterSubscriptionCommand::apply(Image& image, TimeUs) const {
-  if (auto status =
-          require_feature_level(image, FeatureLevel::kSafeDefaults, "altering a subscription");
-      !status)
-    return {.status = status};
   const auto topic = image.find_topic(topic_id);
   if (!topic) return unknown_topic(topic_id);
   const auto existing = topic->subscriptions.find(std::string_view(name));
@@ -151,7 +141,7 @@ Outcome AlterSubscriptionCommand::apply(Image& image, TimeUs) const {
   }
   const SubscriptionSpec spec{.name = name, .type = type, .mode = mode, .key_ordered = key_ordered};
   if (auto status = check_values(spec); !status) return {.status = status};
-  if (auto status = check_policy(image, spec, delivery); !status) return {.status = status};
+  if (auto status = check_policy(spec, delivery); !status) return {.status = status};
 
   SubscriptionRecord record = *existing;
   record.type = type;

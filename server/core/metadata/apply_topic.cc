@@ -11,6 +11,7 @@
 #include "server/core/metadata/placement.h"
 #include "server/core/metadata/problem_mutes.h"
 #include "server/core/metadata/protection.h"
+#include "server/core/metadata/replay_rules.h"
 #include "server/core/metadata/topic_growth.h"
 #include "server/core/replication/record_rules.h"
 
@@ -20,14 +21,14 @@ namespace {
 // A storage log id has 31 bits for the partition (log_ids.h).
 constexpr PartitionId kMaxPartitionId = (PartitionId{1} << 31) - 1;
 
-Status check_names(const Image& image, const TopicName& name) {
+Status check_names(const TopicName& name) {
   for (const auto& [part, what] :
        {std::pair{&name.tenant, "the tenant"}, std::pair{&name.product, "the product"},
         std::pair{&name.component, "the component"}}) {
     if (auto status = check_name(*part, what); !status) return status;
   }
   if (auto status = check_topic_name(name.topic, "the topic name"); !status) return status;
-  return check_topic_name_supported(image, name.topic);
+  return {};
 }
 
 Status check_broker(const Image& image, NodeId id) {
@@ -105,10 +106,9 @@ Status check_wanted(std::uint32_t wanted, std::uint32_t factor) {
 Status check_create(const Image& image, const CreateTopicCommand& command) {
   const TopicName& name = command.name;
   const bool internal = name == group_topic_name();
-  const Status named =
-      internal ? require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka group")
-               : check_names(image, name);
-  if (!named) return named;
+  if (!internal) {
+    if (auto status = check_names(name); !status) return status;
+  }
   if (image.find_topic(name)) {
     return fail(ErrorCode::kTopicExists, "topic " + name.path() + " already exists");
   }
@@ -190,13 +190,6 @@ void put_shared(Image& image, std::shared_ptr<const Topic> topic) {
 
 }  // namespace
 
-Status check_topic_name_supported(const Image& image, std::string_view name) {
-  if (check_name(name, {})) return {};
-  return require_feature_level(image, FeatureLevel::kSafeDefaults,
-                               "a topic name that starts with a dot or has more than " +
-                                   std::to_string(limits::kMaxNameBytes) + " characters");
-}
-
 void put_topics(Image& image, std::vector<std::shared_ptr<const Topic>> topics) {
   for (auto& topic : topics) put_shared(image, std::move(topic));
 }
@@ -244,7 +237,7 @@ Outcome CreateTopicCommand::apply(Image& image, TimeUs time_us) const {
   topic.created_us = time_us;
   topic.replication_factor = std::max(wanted_factor, replication_factor);
   topic.async = async;
-  topic.default_factor = default_factor && image.feature_level >= FeatureLevel::kSafeDefaults;
+  topic.default_factor = default_factor && follows_rule(image, ReplayRule::kDefaultFactorGrows);
   topic.effective = effective_settings(image, topic);
   add_partitions(image, topic, partitions, replication_factor, placement);
   const TopicId id = topic.id;

@@ -5,8 +5,6 @@
 namespace andyx::server {
 
 Outcome SetNodeZoneCommand::apply(Image& image, TimeUs) const {
-  if (auto status = require_feature_level(image, FeatureLevel::kSafeDefaults, "a zone"); !status)
-    return {.status = status};
   if (auto status = check_zone_name(zone); !status) return {.status = status};
   const auto known = find_incarnation(image, node_id, incarnation);
   if (!known) return {.status = std::unexpected(known.error())};

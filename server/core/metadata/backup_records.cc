@@ -69,8 +69,6 @@ Status check_remote_topics(const Image& before, const Image& after) {
 }
 
 Outcome RecordBackupCommand::apply(Image& image, TimeUs) const {
-  if (auto status = require_feature_level(image, FeatureLevel::kLongRunning, "a backup"); !status)
-    return {.status = status};
   if (backup <= recorded_backup(image).value_or(RecordedBackup{}).backup)
     return refused(ErrorCode::kNoController, "another controller has begun this backup");
   OwnSettings own = cluster_settings(image);
@@ -86,8 +84,6 @@ Outcome RecordBackupCommand::apply(Image& image, TimeUs) const {
 }
 
 Outcome RestoreTopicCommand::apply(Image& image, TimeUs time_us) const {
-  if (auto status = require_feature_level(image, FeatureLevel::kLongRunning, "a restore"); !status)
-    return {.status = status};
   Outcome created = create.apply(image, time_us);
   if (!created.status) return created;
   Topic topic = *image.find_topic(create.name);
@@ -103,8 +99,6 @@ Outcome RestoreTopicCommand::apply(Image& image, TimeUs time_us) const {
 }
 
 Outcome SalvageTopicCommand::apply(Image& image, TimeUs time_us) const {
-  if (auto status = require_feature_level(image, kLevel, "giving up unreadable objects"); !status)
-    return {.status = status};
   Outcome created = restore.apply(image, time_us);
   if (!created.status) return created;
   Topic topic = *image.find_topic(restore.create.name);

@@ -83,9 +83,6 @@ std::optional<FoundClientQuota> find_client_quota(const Image& image, const Clie
 }
 
 Outcome SetClientQuotasCommand::apply(Image& image, TimeUs) const {
-  if (auto usable = require_feature_level(image, FeatureLevel::kLongRunning, "a client quota");
-      !usable)
-    return {.status = usable};
   const auto existing = client_id.empty() && user.starts_with(QuotaEntity::kNamed)
                             ? image.identities.find(std::string_view(user).substr(1))
                             : nullptr;

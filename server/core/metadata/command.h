@@ -5,8 +5,9 @@
 // Append-only, because old logs are read for ever, and nodes of two versions understand each other:
 // members are added at the end of a struct, structs at the end of Command and Wish. A new command
 // is a struct here with its place in both, and its apply() in one of apply_*.cc. Where it is asked
-// for by names, the proposal is a struct of its own, resolved in proposal.cc. Its apply() calls
-// require_feature_level(), so that it is never written while an older node could read it.
+// for by names, the proposal is a struct of its own, resolved in proposal.cc. Its apply() rejects
+// it below the feature level of its release, so that it is never written while an older node could
+// read it.
 //
 // Values; any thread.
 #pragma once
@@ -47,10 +48,9 @@ struct RegisterNodeCommand {
   std::uint16_t peer_port = 0;  // where its Raft peer listens; 0: it runs none
   std::uint8_t roles = kAllRoles;
   bool intact = true;  // what was durable there still is; otherwise it leaves the in-sync sets
-  std::uint32_t peer_life = 0;                          // of its Raft peer: metadata_peer.h
-  FeatureLevel feature_level = FeatureLevel::kInitial;  // the highest that its program supports
-  // The following members have no effect below FeatureLevel::kSafeDefaults.
-  std::string zone{};  // empty: none
+  std::uint32_t peer_life = 0;   // of its Raft peer: metadata_peer.h
+  FeatureLevel feature_level{};  // the highest that its program supports
+  std::string zone{};            // empty: none
   // The incarnations of the data directory's latest starts, oldest first. They show whether the
   // directory is older than the node's last registered start.
   std::vector<std::uint64_t> starts{};
@@ -59,7 +59,8 @@ struct RegisterNodeCommand {
   TimeUs copied_back_us = 0;  // when the directory last turned out to be a copy; see key_versions.h
   Outcome apply(Image& image, TimeUs time_us) const;
 };
-// Sets the zone of a node that registered before the cluster supported zones.
+// Sets the zone of a node that registered before the cluster supported zones. Only old logs have
+// it.
 struct SetNodeZoneCommand {
   NodeId node_id = 0;
   std::uint64_t incarnation = 0;  // rejected unless it is the present one
@@ -92,8 +93,8 @@ struct RelocateCommand {
 struct NodeLostCommand {
   NodeId node_id = 0;
   std::uint64_t incarnation = 0;
-  // Elects the in-sync replica that leads the fewest partitions instead of the first one. It is set
-  // from FeatureLevel::kLongRunning.
+  // Elects the in-sync replica that leads the fewest partitions instead of the first one. Only
+  // old entries lack it.
   bool spreads_mains = false;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
@@ -119,8 +120,10 @@ struct PauseBalancingCommand {
 // Rejected unless `nodes` are exactly the registered nodes in their present incarnations, so that a
 // node that registers after the decision cannot be overlooked.
 struct RaiseFeatureLevelCommand {
-  FeatureLevel level = FeatureLevel::kInitial;
+  FeatureLevel level{};
   std::vector<SetProposal::Member> nodes;  // that have reported support for it, in the order of ids
+  // Returns the command that lists all registered nodes, whatever they have reported.
+  static RaiseFeatureLevelCommand for_all_nodes(const Image& image, FeatureLevel level);
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
@@ -131,8 +134,7 @@ enum class IfExists : std::uint8_t {
   kAnswer
 };  // kAnswer: `ensure`, the one that is there
 
-// Changes the settings and the retention of one topic together. It is rejected below
-// FeatureLevel::kSafeDefaults, unless it changes nothing.
+// Changes the settings and the retention of one topic together.
 struct TopicConfigChange {
   // An empty value removes the key. Keys with setting::kKafkaPrefix are stored without a check.
   std::vector<std::pair<std::string, std::string>> settings{};
@@ -223,7 +225,7 @@ struct SubscriptionProposal {
 struct CreateSubscriptionCommand {
   TopicId topic_id = 0;
   SubscriptionSpec spec;
-  DeliveryPolicy delivery{};  // rejected below FeatureLevel::kSafeDefaults, unless all is off
+  DeliveryPolicy delivery{};
   static constexpr bool kAdds = true;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
@@ -424,7 +426,7 @@ struct ElectMainsCommand {
 };
 // One step of a move: `add` comes outside of the in-sync set, to take the place of `moving_from`
 // where that is given; `remove` goes; `demote` becomes an observer. 0: none. Adding stands alone.
-// From feature level 1, `moving_from` alone ends the move and keeps both replicas.
+// `moving_from` alone ends the move and keeps both replicas.
 struct ChangeReplicasCommand {
   TopicId topic_id = 0;
   std::uint32_t partition = 0;
@@ -518,7 +520,6 @@ struct SalvageTopicCommand {
   std::vector<std::string> unreadable{};
   RestoreTopicCommand restore{};
   static constexpr bool kAdds = true;
-  static constexpr FeatureLevel kLevel = FeatureLevel::kVisibleProblems;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
@@ -533,28 +534,24 @@ struct ProblemMute {
 };
 struct MuteProblemsCommand {
   std::vector<ProblemMute> mutes{};
-  static constexpr FeatureLevel kLevel = FeatureLevel::kVisibleProblems;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
 // Records that a consumer of the topic has acknowledged a message with outputs.
 struct NoteOutputsCommand {
   TopicId topic_id = 0;
-  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
 // Records that the last complete replica of one of the topic's partitions is being given up.
 struct NoteGivenUpCommand {
   TopicId topic_id = 0;
-  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
 // Records the time at which a producer of the topic has used acks `main`.
 struct NoteAcksMainCommand {
   TopicId topic_id = 0;
-  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
@@ -562,14 +559,12 @@ struct JudgeNodeCommand {
   NodeId node_id = 0;
   std::uint64_t incarnation = 0;
   NodeVerdict verdict = NodeVerdict::kHealthy;
-  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 // An operator's demotion of a node. For the node 0, it turns automatic demotion on or off.
 struct DemoteNodeCommand {
   NodeId node_id = 0;
   bool on = false;
-  static constexpr FeatureLevel kLevel = FeatureLevel::kVersion070;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 

@@ -5,10 +5,12 @@
 #include <memory>
 #include <utility>
 
+#include "server/core/metadata/replay_rules.h"
+
 namespace andyx::server {
 
 void remember_deleted_topic(Image& image, const Topic& topic) {
-  if (image.feature_level < FeatureLevel::kSecondFailure) return;
+  if (!follows_rule(image, ReplayRule::kDeletedTopicsAreRemembered)) return;
   DeletedTopic deleted{.position = image.position, .id = topic.id, .path = topic.name.path()};
   for (const PartitionRecord& partition : topic.partitions())
     deleted.last_epoch = std::max(deleted.last_epoch, partition.main_epoch);
@@ -36,7 +38,6 @@ std::optional<std::string> deleted_topic_path(const Image& image, TopicId topic)
 }
 
 void skip_lost_epochs(Image& image, MainEpoch epochs) {
-  if (image.feature_level < FeatureLevel::kSecondFailure) return;
   for (const DeletedTopic& deleted : image.deleted_topics)
     image.forgotten_epoch = std::max(image.forgotten_epoch, deleted.last_epoch);
   image.forgotten_epoch += epochs;
@@ -46,7 +47,7 @@ void skip_topic_ids(Image& image, TimeUs now_us) {
   constexpr std::int64_t kStartOf2026S = 1'767'225'600;
   // A clock that is far ahead must leave enough ids for all partitions and recoveries.
   constexpr std::int64_t kMaxSkippedId = std::int64_t{1} << 30;
-  if (image.feature_level < FeatureLevel::kSecondFailure) return;
+  if (!follows_rule(image, ReplayRule::kTopicIdsFollowClock)) return;
   const std::int64_t seconds = (now_us / 1'000'000) - kStartOf2026S;
   const auto first = static_cast<TopicId>(std::clamp<std::int64_t>(seconds, 0, kMaxSkippedId));
   image.next_topic_id = std::max(image.next_topic_id, first);

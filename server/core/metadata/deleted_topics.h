@@ -1,5 +1,5 @@
 // Keeps new topics from repeating the identities of earlier ones: their leader epochs, which Kafka
-// clients compare by topic name, and their ids. Nothing here has an effect below feature level 3.
+// clients compare by topic name, and their ids.
 // Pure; any thread.
 #pragma once
 

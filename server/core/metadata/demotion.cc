@@ -29,8 +29,6 @@ bool demotes_automatically(const Image& image) {
 }
 
 Outcome JudgeNodeCommand::apply(Image& image, TimeUs) const {
-  if (auto status = require_feature_level(image, kLevel, "a verdict on a node"); !status)
-    return {.status = status};
   const auto node = find_incarnation(image, node_id, incarnation);
   if (!node) return {.status = std::unexpected(node.error())};
   auto changed = std::make_shared<NodeRecord>(**node);
@@ -40,8 +38,6 @@ Outcome JudgeNodeCommand::apply(Image& image, TimeUs) const {
 }
 
 Outcome DemoteNodeCommand::apply(Image& image, TimeUs) const {
-  if (auto status = require_feature_level(image, kLevel, "demoting a node"); !status)
-    return {.status = status};
   if (node_id == 0) {
     set_automatic_demotion(image, on);
     return {};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/core/metadata/apply_commands.h"
+#include "server/core/metadata/replay_rules.h"
 #include "server/core/metadata/setting_keys.h"
 
 namespace andyx::server {
@@ -23,7 +24,7 @@ TimeUs given_up_us(const Topic& topic) {
 }
 
 void note_given_up(Image& image, TopicId topic, TimeUs now_us) {
-  if (image.feature_level < NoteGivenUpCommand::kLevel) return;
+  if (!follows_rule(image, ReplayRule::kGivenUpReplicasAreRecorded)) return;
   Topic changed = *image.find_topic(topic);
   const TimeUs earliest_us = std::max(given_up_us(changed), changed.created_us) + 1;
   changed.own.values[kGivenUpTimeKey] = std::to_string(std::max(now_us, earliest_us));
@@ -39,8 +40,6 @@ void forget_given_up(Image& image, TopicId topic, TimeUs loss_us) {
 }
 
 Outcome NoteGivenUpCommand::apply(Image& image, TimeUs time_us) const {
-  if (auto status = require_feature_level(image, kLevel, "a record of a lost replica"); !status)
-    return {.status = status};
   if (!image.find_topic(topic_id)) return unknown_topic(topic_id);
   note_given_up(image, topic_id, time_us);
   return {};

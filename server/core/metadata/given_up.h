@@ -9,7 +9,7 @@ namespace andyx::server {
 
 // Returns the time of the topic's latest such loss, or 0 if it has had none.
 TimeUs given_up_us(const Topic& topic);
-// Records a loss with a time that differs from all earlier ones. Does nothing below level 5.
+// Records a loss with a time that differs from all earlier ones.
 void note_given_up(Image& image, TopicId topic, TimeUs now_us);
 // Forgets the topic's loss if it has this time, because the user has accepted it.
 void forget_given_up(Image& image, TopicId topic, TimeUs loss_us);

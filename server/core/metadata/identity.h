@@ -22,7 +22,7 @@ inline constexpr std::uint8_t kConsume = 4;
 inline constexpr std::uint8_t kMonitor = 8;  // metrics and status, without access to messages
 inline constexpr std::uint8_t kAll = kAdmin | kProduce | kConsume;
 // Neither allows nor restricts anything. It keeps a user that has lost its last grant with the
-// administrators of that resource, and disappears with the next grant. Requires feature level 2.
+// administrators of that resource, and disappears with the next grant.
 inline constexpr std::uint8_t kPlaceholder = 64;
 // In a change: the place is not mentioned any more.
 inline constexpr std::uint8_t kRemoved = 128;

@@ -252,7 +252,7 @@ std::uint64_t Image::hash() const {
   if (!group_configs.empty())
     hash.number(kGroupConfig).number(group_configs.size()).number(group_configs.content_hash());
   if (schemas) hash.number(kSchemaRegistry).number(schemas->hash());
-  if (feature_level != FeatureLevel::kInitial)
+  if (feature_level != FeatureLevel{})
     hash.number(kFeatureLevel).number(static_cast<std::uint64_t>(feature_level));
   if (!removed_nodes.empty()) hash.number(kRemovedNode).number(removed_nodes.content_hash());
   if (!deleted_topics.empty() || forgotten_epoch != 0)

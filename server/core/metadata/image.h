@@ -53,7 +53,7 @@ struct SubscriptionRecord {
   std::uint32_t coordinator = 0;
   // How many partitions its topic had then. Those that came later it takes from their beginning.
   std::uint32_t initial_partitions = 0;
-  DeliveryPolicy delivery{};  // all off below FeatureLevel::kSafeDefaults
+  DeliveryPolicy delivery{};
 };
 
 // A producer with a name, of one topic.
@@ -254,9 +254,8 @@ struct Image {
   GroupConfigs group_configs;
   std::shared_ptr<const SchemaRegistry> schemas;  // null until it is first changed
   TopicId group_topic_id = 0;  // 0: not created yet; derived, so not part of the hash
-  FeatureLevel feature_level = FeatureLevel::kInitial;
-  std::vector<Relocation> relocations;  // the latest ones, oldest first
-  // These three stay empty below feature level 3.
+  FeatureLevel feature_level{};
+  std::vector<Relocation> relocations;                    // the latest ones, oldest first
   SharedIndex<RemovedNode, ByRemovedDisk> removed_nodes;  // the last kMaxRemovedNodes
   SharedIndex<DeletedTopic, ByDeletion> deleted_topics;   // the last kMaxDeletedTopics
   MainEpoch forgotten_epoch = 0;  // No topic that has left that index had a higher one.

@@ -1,6 +1,6 @@
 // The part of its policy that a topic has only because it was protected. Such values are stored as
 // the topic's own, together with a record of the values that they replace. After each change, they
-// are derived again, so they act as a minimum and never hide a longer policy. Feature level 5.
+// are derived again, so they act as a minimum and never hide a longer policy.
 // Pure; any thread.
 #pragma once
 

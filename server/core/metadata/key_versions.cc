@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <limits>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -10,6 +9,7 @@
 #include "protocol/text/numbers.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/cluster_scope.h"
+#include "server/core/metadata/replay_rules.h"
 
 namespace andyx::server {
 namespace {
@@ -45,7 +45,8 @@ void note_older_state(Topic& topic, TimeUs until_us) {
 
 void note_older_state(Image& image, TopicId topic, TimeUs until_us) {
   const auto before = image.find_topic(topic);
-  if (image.feature_level < FeatureLevel::kVersion070 || !before->effective.key_index) return;
+  if (!follows_rule(image, ReplayRule::kLostKeyVersionsAreSkipped) || !before->effective.key_index)
+    return;
   Topic changed = *before;
   note_older_state(changed, until_us);
   if (changed.own != before->own) put_topic(image, std::move(changed));
@@ -53,13 +54,11 @@ void note_older_state(Image& image, TopicId topic, TimeUs until_us) {
 
 void note_restored_state(const Image& image, Topic& topic) {
   constexpr TimeUs kStartOf2026Us = 1'767'225'600'000'000;  // No older topic had a key index.
-  if (image.feature_level >= FeatureLevel::kVersion070 && topic.effective.key_index)
+  if (follows_rule(image, ReplayRule::kLostKeyVersionsAreSkipped) && topic.effective.key_index)
     set_lost_period(topic, {kStartOf2026Us, topic.created_us});
 }
 
 TimeUs redriven_keys_until_us(const Image& image) {
-  if (image.feature_level < FeatureLevel::kVisibleProblems)
-    return std::numeric_limits<TimeUs>::max();
   const auto& values = cluster_settings(image).values;
   const auto found = values.find(kRedrivenKeysKey);
   return found == values.end() ? 0 : leading_number<TimeUs>(found->second);
@@ -67,7 +66,8 @@ TimeUs redriven_keys_until_us(const Image& image) {
 
 // A cluster that has been at level 4 has already dropped these keys.
 void end_redriven_keys(Image& image, FeatureLevel level, TimeUs now_us) {
-  if (image.feature_level != FeatureLevel::kSecondFailure || level < FeatureLevel::kVersion070)
+  if (!follows_rule(image, ReplayRule::kTopicsHaveKeyIndexes) ||
+      follows_rule(image, ReplayRule::kRedrivesAreNotIndexed) || level < FeatureLevel::kVersion070)
     return;
   OwnSettings own = cluster_settings(image);
   own.values.insert_or_assign(kRedrivenKeysKey, fmt::to_string(now_us));

@@ -34,8 +34,7 @@ TimeUs us_per_skipped_offset(const Topic& topic);
 // Returns a period that ends at 0 if the topic has never continued from an older state.
 LostPeriod lost_period_of(const Topic& topic);
 
-// These have no effect on a topic without a key index. The second one has none below feature level
-// 5, because it is applied to entries of the log.
+// These have no effect on a topic without a key index.
 void note_older_state(Topic& topic, TimeUs until_us);
 void note_older_state(Image& image, TopicId topic, TimeUs until_us);
 // Does the same for a new topic that begins with the messages of another one.

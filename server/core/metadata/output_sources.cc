@@ -14,8 +14,6 @@ constexpr const char* kHasOutputsKey = "store.has-outputs";
 bool has_had_outputs(const Topic& topic) { return topic.own.values.contains(kHasOutputsKey); }
 
 Outcome NoteOutputsCommand::apply(Image& image, TimeUs) const {
-  if (auto status = require_feature_level(image, kLevel, "a record of outputs"); !status)
-    return {.status = status};
   const auto topic = image.find_topic(topic_id);
   if (!topic) return unknown_topic(topic_id);
   Topic changed = *topic;

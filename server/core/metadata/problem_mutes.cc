@@ -75,8 +75,6 @@ void forget_accepted_discards(Image& image, const Topic& deleted) {
 
 Outcome MuteProblemsCommand::apply(Image& image, TimeUs time_us) const {
   constexpr std::size_t kMaxMutes = 5'000;
-  if (auto status = require_feature_level(image, kLevel, "muting or accepting a problem"); !status)
-    return {.status = status};
   OwnSettings own = cluster_settings(image);
   const std::vector<ProblemMute> earlier = list_mutes(image);
   const std::size_t other_settings = own.values.size() - earlier.size();

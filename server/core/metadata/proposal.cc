@@ -216,7 +216,7 @@ class Resolver {
   }
 
   Result<Resolved> operator()(NodeLostCommand command) const {
-    command.spreads_mains = image_.feature_level >= FeatureLevel::kLongRunning;
+    command.spreads_mains = true;
     return unless(is(command.node_id,
                      [&](const NodeRecord& node) {
                        return node.incarnation == command.incarnation && !node.alive;

@@ -13,6 +13,7 @@
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/kept_policy.h"
+#include "server/core/metadata/replay_rules.h"
 #include "server/core/metadata/schema_registry.h"
 
 namespace andyx::server {
@@ -113,7 +114,7 @@ Status check_unprotected(const Image& image, const LevelPath& scope) {
 Status check_unprotected_subject(const Image& image, const std::string& name_space,
                                  const std::string& subject) {
   const auto component = LevelPath::parse(name_space);
-  if (image.feature_level < FeatureLevel::kVisibleProblems || !component) return {};
+  if (!follows_rule(image, ReplayRule::kProtectionCoversSchemas) || !component) return {};
   std::vector<const Topic*> users;
   if (subject.ends_with("-key") || subject.ends_with("-value")) {
     TopicName name = component->topic_name();
@@ -123,8 +124,7 @@ Status check_unprotected_subject(const Image& image, const std::string& name_spa
     users.push_back(image.find_topic(name).get());
   } else {
     users = topics_of(image, *component);
-    if (image.feature_level >= FeatureLevel::kVersion070)
-      keep_users_of_record(*image.schemas, name_space, subject, users);
+    keep_users_of_record(*image.schemas, name_space, subject, users);
   }
   for (const Topic* topic : users) {
     if (topic == nullptr || !topic->effective.is_protected) continue;
@@ -138,7 +138,7 @@ Status check_unprotected_subject(const Image& image, const std::string& name_spa
 
 Status keep_protected_lifetimes(const Image& before, Image& after, const LevelPath& path,
                                 TopicId unused_topic) {
-  if (before.feature_level < FeatureLevel::kVisibleProblems) return {};
+  if (!follows_rule(before, ReplayRule::kProtectionKeepsLifetimes)) return {};
   std::vector<std::shared_ptr<const Topic>> kept;
   for (const Topic* topic : topics_of(after, path)) {
     if (!topic->effective.is_protected && !has_kept_policy(topic->own)) continue;
@@ -153,7 +153,7 @@ Status keep_protected_lifetimes(const Image& before, Image& after, const LevelPa
                                  "would delete its messages sooner, but is protected");
     }
     auto restored = std::make_shared<Topic>(*topic);
-    if (before.feature_level < FeatureLevel::kVersion070) {
+    if (!follows_rule(before, ReplayRule::kKeptLifetimeIsMinimum)) {
       restore_lifetime(before, *was, after, *restored);
     } else {
       restored->own = settings_that_keep(
@@ -169,7 +169,7 @@ Status keep_protected_lifetimes(const Image& before, Image& after, const LevelPa
 
 void restart_protected_retention(const Image& before, Image& after, const LevelPath& path,
                                  TimeUs now_us) {
-  if (before.feature_level < FeatureLevel::kVersion070) return;
+  if (!follows_rule(before, ReplayRule::kWritableTopicRestartsRetention)) return;
   const std::int64_t now_ms = now_us / 1'000;
   std::vector<std::shared_ptr<const Topic>> restarted;
   for (const Topic* topic : topics_of(after, path)) {
@@ -191,17 +191,10 @@ void restart_protected_retention(const Image& before, Image& after, const LevelP
 }
 
 bool has_kept_lifetime(const Image& before, const Topic& was, const Image& after, const Topic& is) {
-  if (after.feature_level >= FeatureLevel::kVersion070) {
-    if (!has_kept_policy(is.own)) return false;
-    const TopicLifetime earlier = unprotected_lifetime_of(before, was);
-    const TopicLifetime later = unprotected_lifetime_of(after, is);
-    return later.is_shorter_than(earlier) || earlier.is_shorter_than(later);
-  }
-  const auto has_gained = [&](std::string_view key) {
-    return is.own.values.contains(key) && !was.own.values.contains(key);
-  };
-  return (is.own.retention && !was.own.retention) || has_gained(setting::kCleanupPolicy) ||
-         has_gained(setting::kMinCompactionLagMs) || has_gained(setting::kTombstoneRetentionMs);
+  if (!has_kept_policy(is.own)) return false;
+  const TopicLifetime earlier = unprotected_lifetime_of(before, was);
+  const TopicLifetime later = unprotected_lifetime_of(after, is);
+  return later.is_shorter_than(earlier) || earlier.is_shorter_than(later);
 }
 
 Status check_writable(const Image& image, const Topic& topic) {
@@ -218,18 +211,16 @@ Status check_may_add_partitions(const Image& image, const Topic& topic) {
 }
 
 Status check_indexed_partitioners(const Image& before, const Image& after) {
-  const std::string_view advice =
-      before.feature_level < FeatureLevel::kVisibleProblems
-          ? kMovedKeysAdvice
-          : "Set partitioner on this topic first, to its current or its new value. To turn the index off instead, run";
+  constexpr std::string_view kAdvice =
+      "Set partitioner on this topic first, to its current or its new value. To turn the index off instead, run";
   Status status;
   decltype(Image::topics_by_id)::each_difference(
       before.topics_by_id, after.topics_by_id, [&](const auto& was, const auto& is) {
         if (status && was->effective.key_index && is->effective.key_index &&
             was->effective.partitioner != is->effective.partitioner)
           status =
-              rejected_by_setting(before, *was, ErrorCode::kBadArgument, setting::kKeyIndex, advice,
-                                  "cannot get another partitioner while it has key-index");
+              rejected_by_setting(before, *was, ErrorCode::kBadArgument, setting::kKeyIndex,
+                                  kAdvice, "cannot get another partitioner while it has key-index");
       });
   if (!status) status.error().cause = ErrorCause::kPartitionerIsIndexed;
   return status;

@@ -20,18 +20,18 @@ Status check_unprotected(const Image& image, const Topic& topic);
 // Returns kProtected if the scope contains such a topic.
 Status check_unprotected(const Image& image, const LevelPath& scope);
 
-// From feature level 4, returns kProtected if a protected topic can use the subject's schemas.
+// Returns kProtected if a protected topic can use the subject's schemas.
 Status check_unprotected_subject(const Image& image, const std::string& name_space,
                                  const std::string& subject);
 
-// From feature level 4, keeps a change of `path` from shortening the lifetime of messages in topics
+// Keeps a change of `path` from shortening the lifetime of messages in topics
 // that are protected both before and after it. If `path` is such a topic, other than
 // `unused_topic`, this returns kProtected. If it is a scope, those topics get their previous values
-// as their own in `after`, which from level 5 are only a minimum (kept_policy.h).
+// as their own in `after`, which are only a minimum (kept_policy.h).
 Status keep_protected_lifetimes(const Image& before, Image& after, const LevelPath& path,
                                 TopicId unused_topic);
 
-// From feature level 5, sets retention-start on the protected topics at or below `path` that stop
+// Sets retention-start on the protected topics at or below `path` that stop
 // being read-only, which would otherwise delete all messages that have expired in the meantime.
 void restart_protected_retention(const Image& before, Image& after, const LevelPath& path,
                                  TimeUs now_us);

@@ -4,10 +4,12 @@
 
 #include <memory>
 
+#include "server/core/metadata/replay_rules.h"
+
 namespace andyx::server {
 
 void remember_removed_node(Image& image, const NodeRecord& node) {
-  if (image.feature_level < FeatureLevel::kSecondFailure) return;
+  if (!follows_rule(image, ReplayRule::kRemovedNodesAreRemembered)) return;
   // Earlier versions let a directory register under a second id, and the first one must keep it.
   for (const NodeRecord& other : image.nodes) {
     if (other.id != node.id && other.disk_id == node.disk_id) return;

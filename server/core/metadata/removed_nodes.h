@@ -12,7 +12,7 @@ namespace andyx::server {
 
 inline constexpr std::size_t kMaxRemovedNodes = 10'000;
 
-// Records the removal of a node. It has no effect below feature level 3.
+// Records the removal of a node.
 void remember_removed_node(Image& image, const NodeRecord& node);
 
 // Returns the last removed node with this id.

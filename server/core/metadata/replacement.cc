@@ -54,9 +54,6 @@ Status check_replaceable(const Image& image, NodeId node) {
 }
 
 Outcome AllowReplacementCommand::apply(Image& image, TimeUs) const {
-  if (auto status = require_feature_level(image, FeatureLevel::kSafeDefaults, "replacing a disk");
-      !status)
-    return {.status = status};
   const auto known = image.find_node(node_id);
   if (!known) return {.status = unknown_node(image, node_id)};
   if (known->alive) {

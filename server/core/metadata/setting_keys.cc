@@ -10,7 +10,6 @@
 namespace andyx::server {
 namespace setting_table {  // keeps these short names from the other files of a unity build
 
-using enum FeatureLevel;
 using enum Level;
 using enum SettingKey::Type;
 using To = EffectiveSettings&;
@@ -56,50 +55,49 @@ constexpr SettingKey kKeys[] = {
     {.key = "dedup-window-ms", .type = kNumber, .most = limits::kMaxDedupWindowMs, .default_value = "0",
      .store = [](To to, Value value) { to.dedup_window_ms = value.number32(); },
      .help = "How long a partition remembers message ids, so that it stores each id only once. 0 disables deduplication."},
-    {.key = "min-acks", .choices = kAcksWords, .default_value = "none", .needs = kSafeDefaults,
+    {.key = "min-acks", .choices = kAcksWords, .default_value = "none",
      .store = [](To to, Value value) { to.min_acks = value.index(); },
      .help = "The weakest acknowledgement level of a topic. If a producer requests a weaker level, the server waits for this one instead."},
     {.key = setting::kMinInSync, .type = kNumber, .least = 1, .most = limits::kMaxReplicationFactor,
-     .needs = kSafeDefaults,
      .store = [](To to, Value value) { to.min_in_sync = value.number32(); },
      .help = "The number of replicas that must be in sync for a partition to accept writes with acks quorum and to deliver new messages. "
              "The default is a majority of the replication factor, or 1 if the factor is 2. "
              "The value is capped at the replication factor, and is always 1 in an async topic.",
      .kafka = {.name = "min.insync.replicas", .broker_name = "min.insync.replicas",
                .help = "The number of in-sync replicas that acks=all requires, capped at the replication factor."}},
-    {.key = "unclean-election", .choices = kSwitch, .default_value = "false", .needs = kLongRunning,
+    {.key = "unclean-election", .choices = kSwitch, .default_value = "false",
      .store = [](To to, Value value) { to.unclean_election = is_on(value.text); },
      .help = "Whether an outdated replica becomes the main if all others have been offline for 5 seconds. This loses acknowledged messages.",
      .kafka = {.name = "unclean.leader.election.enable", .broker_name = "unclean.leader.election.enable",
                .help = "Whether an outdated replica may become the leader."}},
-    {.key = setting::kPartitioner, .choices = batch::kPartitionerNames, .default_value = "xxh3", .needs = kSafeDefaults,
+    {.key = setting::kPartitioner, .choices = batch::kPartitionerNames, .default_value = "xxh3",
      .store = [](To to, Value value) { to.partitioner = value.index(); },
      .help = "The hash function with which native producers choose the partition of a key. "
              "Use murmur2 to agree with Kafka's Java client, and crc32 to agree with librdkafka's default. "
              "A topic that is created through the Kafka protocol gets murmur2, unless it inherits this setting."},
-    {.key = "timestamp-type", .choices = kTimestampTypes, .default_value = "create", .needs = kSafeDefaults,
+    {.key = "timestamp-type", .choices = kTimestampTypes, .default_value = "create",
      .store = [](To to, Value value) { to.log_append_time = value.text == "append"; },
      .help = "The timestamp of messages from Kafka producers: the producer's (create), or the time at which the server stored them (append).",
      .kafka = {.name = "message.timestamp.type", .broker_name = "log.message.timestamp.type",
                .default_value = "CreateTime", .choices = kKafkaTimestampTypes,
                .help = "Whether messages keep the producer's timestamp."}},
-    {.key = setting::kCleanupPolicy, .choices = kCleanupPolicies, .default_value = "delete", .needs = kSafeDefaults,
+    {.key = setting::kCleanupPolicy, .choices = kCleanupPolicies, .default_value = "delete",
      .store = [](To to, Value value) { to.compaction.policy = cleanup_policy_of(value.text); },
      .help = "What removes old messages: retention (delete), compaction (compact), or both. "
              "Compaction keeps the last message of each key. With compact alone, no retention policy applies. "
              "Dead-letter topics are never compacted.",
      .kafka = {.name = "cleanup.policy", .broker_name = "log.cleanup.policy", .help = "Whether retention, compaction or both remove old messages."}},
-    {.key = "tombstone-retention-ms", .type = kNumber, .default_value = "86400000", .needs = kSafeDefaults,
+    {.key = "tombstone-retention-ms", .type = kNumber, .default_value = "86400000",
      .store = [](To to, Value value) { to.compaction.tombstone_retention_ms = value.duration_ms(); },
      .help = "How long a compacted topic keeps a tombstone after every replica has removed the earlier messages of its key. "
              "A consumer that falls further behind can miss the deletion.",
      .kafka = {.name = "delete.retention.ms", .broker_name = "log.cleaner.delete.retention.ms",
                .help = "How long a compacted topic keeps a tombstone."}},
-    {.key = setting::kMinCompactionLagMs, .type = kNumber, .default_value = "0", .needs = kSafeDefaults,
+    {.key = setting::kMinCompactionLagMs, .type = kNumber, .default_value = "0",
      .store = [](To to, Value value) { to.compaction.min_lag_ms = value.duration_ms(); },
      .help = "How long a message is kept before compaction may remove it.",
      .kafka = {.name = "min.compaction.lag.ms", .broker_name = "log.cleaner.min.compaction.lag.ms"}},
-    {.key = setting::kMaxCompactionLagMs, .type = kNumber, .default_value = "0", .needs = kSafeDefaults,
+    {.key = setting::kMaxCompactionLagMs, .type = kNumber, .default_value = "0",
      .store = [](To to, Value value) {
        const bool is_limit = value.number() > 0 && value.number() < limits::kMaxRetentionMs;
        to.compaction.max_lag_ms = is_limit ? value.number() : kNotSet;
@@ -108,49 +106,48 @@ constexpr SettingKey kKeys[] = {
      .kafka = {.name = "max.compaction.lag.ms", .broker_name = "log.cleaner.max.compaction.lag.ms",
                .default_value = "9223372036854775807", .default_is_zero = true,
                .help = "How long a message may wait for compaction."}},
-    {.key = "min-dirty-ratio", .type = kRatio, .default_value = "0.5", .needs = kSafeDefaults,
+    {.key = "min-dirty-ratio", .type = kRatio, .default_value = "0.5",
      .store = [](To to, Value value) { to.compaction.min_dirty_ratio = ratio_of(value.text); },
      .help = "The share of a partition's bytes that must be waiting for compaction before a pass starts. "
              "A lower value saves disk space, but rewrites the partition more often.",
      .kafka = {.name = "min.cleanable.dirty.ratio", .broker_name = "log.cleaner.min.cleanable.ratio",
                .help = "The share of a partition that must be waiting for compaction before a pass starts."}},
-    {.key = setting::kKeyIndex, .choices = kSwitch, .default_value = "false", .needs = kSecondFailure,
+    {.key = setting::kKeyIndex, .choices = kSwitch, .default_value = "false",
      .store = [](To to, Value value) { to.key_index = is_on(value.text); },
      .help = "Whether keys can be looked up and written conditionally. This implies acks quorum, and fixes the partition count."},
-    {.key = setting::kProtected, .choices = kSwitch, .default_value = "false", .needs = kSecondFailure,
+    {.key = setting::kProtected, .choices = kSwitch, .default_value = "false",
      .store = [](To to, Value value) { to.is_protected = is_on(value.text); },
      .help = "Whether deleting or purging a topic, stricter retention or compaction, and permanently deleting its schemas are rejected, even for administrators. The current policy continues."},
-    {.key = setting::kProtectDeadLetters, .choices = kSwitch, .default_value = "false", .needs = kVersion070,
+    {.key = setting::kProtectDeadLetters, .choices = kSwitch, .default_value = "false",
      .help = "Whether a topic that is protected also protects its dead-letter topic."},
-    {.key = setting::kReadOnly, .choices = kSwitch, .default_value = "false", .needs = kSecondFailure,
+    {.key = setting::kReadOnly, .choices = kSwitch, .default_value = "false",
      .store = [](To to, Value value) { to.read_only = is_on(value.text); },
      .help = "Whether producers and redrives are rejected. This also suspends retention, including that of tombstones. Dead letters are still stored."},
-    {.key = "retention-start", .type = kNumber, .most = INT64_MAX / 2'000, .default_value = "0", .needs = kVisibleProblems,
+    {.key = "retention-start", .type = kNumber, .most = INT64_MAX / 2'000, .default_value = "0",
      .store = [](To to, Value value) { to.retention_start_ms = value.number(); },
      .help = "A time in milliseconds since 1970, which is set by mirror promote, and when a protected topic stops being read-only. "
              "Retention counts the age of earlier messages and tombstones from this time, "
              "and deletes them by size only when the later ones alone exceed the limit."},
-    {.key = "backup", .choices = kSwitch, .default_value = "true", .needs = kLongRunning,
+    {.key = "backup", .choices = kSwitch, .default_value = "true",
      .store = [](To to, Value value) { to.backup = is_on(value.text); },
      .help = "Whether backups include the topic's messages. They always do if the topic has been tiered or restored."},
-    {.key = setting::kTiering, .choices = kSwitch, .default_value = "false", .needs = kLongRunning,
+    {.key = setting::kTiering, .choices = kSwitch, .default_value = "false",
      .store = [](To to, Value value) { to.tiering.enabled = is_on(value.text); },
      .help = "Whether old messages are kept only in the object store. Compacted topics stay on the disks.",
      .kafka = {.name = "remote.storage.enable", .help = "Whether old messages are kept only in the object store."}},
-    {.key = "local-retention-ms", .type = kLimit, .default_value = "86400000", .needs = kLongRunning,
+    {.key = "local-retention-ms", .type = kLimit, .default_value = "86400000",
      .store = [](To to, Value value) { to.tiering.local_ms = value.duration_ms(); },
      .help = "How long the messages of a tiered topic stay on the disks, or -1 for no limit.",
      .kafka = {.name = "local.retention.ms", .broker_name = "log.local.retention.ms",
                .default_value = "-2", .default_removes = true,
                .help = "How long tiered messages stay on the disks.", .remark = " (one day), which -2 removes"}},
-    {.key = "local-retention-bytes", .type = kLimit, .default_value = "-1", .needs = kLongRunning,
+    {.key = "local-retention-bytes", .type = kLimit, .default_value = "-1",
      .store = [](To to, Value value) { to.tiering.local_bytes = value.number(); },
      .help = "How many bytes of each partition of a tiered topic stay on the disks, or -1 for no limit.",
      .kafka = {.name = "local.retention.bytes", .broker_name = "log.local.retention.bytes",
                .default_value = "-2", .default_removes = true,
                .help = "How many bytes of a tiered partition stay on the disks.", .remark = ", which -2 removes"}},
     {.key = "tolerated-lag-ms", .type = kNumber, .least = 1'000, .most = 366 * 86'400'000ULL, .default_value = "60000",
-     .needs = kVersion070,
      .help = "How long a message may wait for a subscription or a Kafka group before the lag is a problem. "
              "Raise it for a topic whose consumers run only from time to time."},
     {.key = setting::kEncryption, .original = "IsEncryptionEnabled", .choices = kSwitch, .default_value = "false",
@@ -160,7 +157,7 @@ constexpr SettingKey kKeys[] = {
     {.key = setting::kAuthorization, .original = "IsAuthorizationEnabled", .choices = kChecks, .settable = kComponent,
      .store = [](To to, Value value) { to.authorization = authorization_of(value.text); },
      .help = "Whether permissions are checked. With report, requests that lack a permission are logged but allowed. If it is not set, the server option of the same name applies. The option require-auth overrides both."},
-    {.key = setting::kUserNames, .type = kPatterns, .settable = kTenant, .needs = kSecondFailure,
+    {.key = setting::kUserNames, .type = kPatterns, .settable = kTenant,
      .help = "The names of users that only this tenant may claim, such as those in its certificates or from an identity provider. "
              "If patterns of several tenants match a name, the longest one applies. Only a cluster administrator can set this."},
     {.key = "quota-bytes-in", .type = kNumber, .most = kMaxQuota, .default_value = "0", .settable = kTenant,
@@ -190,9 +187,8 @@ std::string quoted(std::string_view text) {
 
 std::span<const SettingKey> setting_keys() { return setting_table::kKeys; }
 
-std::size_t max_kafka_config_bytes(std::string_view key, FeatureLevel level) {
-  const bool lists_replicas =
-      level >= FeatureLevel::kLongRunning && key.ends_with(".throttled.replicas");
+std::size_t max_kafka_config_bytes(std::string_view key) {
+  const bool lists_replicas = key.ends_with(".throttled.replicas");
   return lists_replicas ? key.size() + INT16_MAX : limits::kMaxKafkaConfigBytes;
 }
 

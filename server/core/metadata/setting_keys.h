@@ -10,7 +10,6 @@
 
 #include "protocol/base/error.h"
 #include "server/core/base/settings.h"
-#include "server/core/metadata/feature_level.h"
 #include "server/core/metadata/level_path.h"
 
 namespace andyx::server {
@@ -55,7 +54,6 @@ struct SettingKey {
   std::uint64_t least = 0, most = INT64_MAX;
   std::string_view default_value{};  // "": the node's
   Level settable = Level::kTopic;    // from the tenant down to this level
-  FeatureLevel needs = FeatureLevel::kInitial;
   // Stores the value that applies to a topic. It is not called if there is none, and no default.
   void (*store)(EffectiveSettings& to, SettingValue value) = nullptr;
   std::string_view help;
@@ -97,7 +95,7 @@ inline constexpr std::size_t kMaxRatioBytes = 32;  // a ratio is stored as it wa
 std::span<const SettingKey> setting_keys();
 
 // Returns the maximum size of a setting with kKafkaPrefix, together with its value.
-std::size_t max_kafka_config_bytes(std::string_view key, FeatureLevel level);
+std::size_t max_kafka_config_bytes(std::string_view key);
 
 // Bad input in a message or log: cut, and only with characters that are safe to print.
 std::string quoted(std::string_view text);

@@ -75,27 +75,8 @@ Result<DeliveryPolicy> changed_policy(DeliveryPolicy policy, const DeliveryChang
   return policy;
 }
 
-Status check_supported(const Image& image, const DeliveryPolicy& policy) {
-  if (policy.has_controls()) {
-    return require_feature_level(image, FeatureLevel::kSecondFailure,
-                                 "pausing, a rate limit or expiry on a subscription");
-  }
-  if (policy.max_unconfirmed_acks != 0) {
-    return require_feature_level(image, FeatureLevel::kSecondFailure,
-                                 "a subscription's limit of unconfirmed acknowledgements");
-  }
-  if (!policy.is_filtered_or_temporary()) return {};
-  return require_feature_level(image, FeatureLevel::kLongRunning,
-                               "a filtered or temporary subscription");
-}
-
-Result<DeliveryPolicy> requested_policy(const Image& image, bool queue,
-                                        const DeliveryChange& change) {
-  auto policy = changed_policy(queue ? queue_preset : DeliveryPolicy{}, change);
-  if (!policy) return policy;
-  if (Status supported = check_supported(image, *policy); !supported)
-    return std::unexpected(supported.error());
-  return policy;
+Result<DeliveryPolicy> requested_policy(bool queue, const DeliveryChange& change) {
+  return changed_policy(queue ? queue_preset : DeliveryPolicy{}, change);
 }
 
 bool accepts(const SubscriptionRecord& existing, const SubscriptionProposal& proposal) {

@@ -18,13 +18,8 @@ inline const DeliveryPolicy queue_preset{.queue = true,
 // Returns `policy` with the specified settings replaced, or kBadArgument if one is out of range.
 Result<DeliveryPolicy> changed_policy(DeliveryPolicy policy, const DeliveryChange& change);
 
-// Returns kUnsupportedVersion if a node of the cluster may not know these settings.
-Status check_supported(const Image& image, const DeliveryPolicy& policy);
-
-// Returns the policy of a new subscription, if it is valid and supported. The node that receives a
-// request checks this, because an older controller would ignore the settings that it does not know.
-Result<DeliveryPolicy> requested_policy(const Image& image, bool queue,
-                                        const DeliveryChange& change);
+// Returns the policy of a new subscription, if it is valid.
+Result<DeliveryPolicy> requested_policy(bool queue, const DeliveryChange& change);
 
 // Returns true if a consumer that sends `proposal` can attach to the existing subscription.
 bool accepts(const SubscriptionRecord& existing, const SubscriptionProposal& proposal);

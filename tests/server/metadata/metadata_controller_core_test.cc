@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "server/core/metadata/key_versions.h"
 #include "server/metadata/controller_core.h"
 #include "server/metadata/memory_metadata_log.h"
 #include "server/metadata/snapshot.h"
@@ -11,6 +12,15 @@ namespace andyx::server::test {
 namespace {
 
 using Fault = MemoryMetadataStore::Fault;
+
+RegisterNodeCommand start_of_node(NodeId node, std::uint64_t incarnation = 1) {
+  return {.node_id = node,
+          .disk_id = {1, node},
+          .incarnation = incarnation,
+          .host = "localhost",
+          .port = static_cast<std::uint16_t>(6539 + node),
+          .feature_level = kSupportedFeatureLevel};
+}
 
 // Runs a core against the log in memory, whose calls answer at once; appends can be held back.
 class Driver {
@@ -25,7 +35,7 @@ class Driver {
     log_->on_leader([this](LogLeader leader) { core_.on_leader(leader); });
     core_.start();
     propose(BootstrapCommand{{7, 7}});
-    propose(RegisterNodeCommand{1, {1, 1}, ++incarnation_, "localhost", 6540});
+    propose(start_of_node(1, ++incarnation_));
   }
 
   std::uint64_t propose(Wish wish, ControllerEpoch decided_in = 0) {
@@ -170,12 +180,31 @@ struct CoreFixture {
 TEST_CASE_FIXTURE(CoreFixture, "an empty log is bootstrapped once, and the node registered") {
   CHECK(driver.image().cluster_id == Uuid{7, 7});
   CHECK(driver.image().find_node(1));
-  CHECK(store->entries.size() == 2);
+  CHECK(driver.image().feature_level == kSupportedFeatureLevel);
+  CHECK(store->entries.size() == 3);
   Driver again(store);
   again.start();
-  CHECK(again.image().position == 3);  // only the new incarnation
+  CHECK(again.image().position == 4);  // only the new incarnation
   CHECK(again.code(1) == ErrorCode::kOk);
   CHECK(again.code(2) == ErrorCode::kOk);
+}
+
+TEST_CASE("old metadata rises to the oldest served level first, although a node is offline") {
+  for (std::uint32_t level = 0; level < std::to_underlying(kOldestServedLevel); ++level) {
+    CAPTURE(level);
+    History old = History::with_node(7);
+    REQUIRE(old.apply(RaiseFeatureLevelCommand{FeatureLevel{level}, {{7, 1}}}).status);
+    REQUIRE(old.apply(NodeLostCommand{7, 1}).status);
+    const auto store = std::make_shared<MemoryMetadataStore>();
+    store->entries.assign(old.entries().begin(), old.entries().end());
+    Driver driver(store);
+    driver.start();
+    CHECK(driver.image().find_node(1));
+    REQUIRE(store->entries.size() == old.entries().size() + 2);
+    REQUIRE(old.replay(store->entries[old.entries().size()]).status);
+    CHECK(old.image().feature_level == kOldestServedLevel);
+    CHECK((redriven_keys_until_us(old.image()) != 0) == (level == 3));
+  }
 }
 
 TEST_CASE_FIXTURE(CoreFixture, "what is proposed during an append goes into one next append") {
@@ -199,13 +228,13 @@ TEST_CASE_FIXTURE(CoreFixture, "what is proposed during an append goes into one 
 }
 
 TEST_CASE_FIXTURE(CoreFixture, "changes of nodes share a draft, but never an earlier image") {
-  driver.propose(RegisterNodeCommand{2, {1, 2}, 1, "localhost", 6541});
+  driver.propose(start_of_node(2));
   driver.propose(TopicProposal{.name = topic_name("t"), .partitions = 2, .replication_factor = 2});
   driver.hold_appends();
   const auto first = driver.propose(topic("first"));
   const auto lost = driver.propose(NodeLostCommand{2, 1});
   const auto outdated = driver.propose(NodeLostCommand{2, 9});
-  const auto joined = driver.propose(RegisterNodeCommand{3, {1, 3}, 1, "localhost", 6542});
+  const auto joined = driver.propose(start_of_node(3));
   const auto created = driver.propose(topic("second"));
   const auto subscribed = driver.propose(subscription("second"));
   const auto found = driver.propose(NodeFoundCommand{2, 1});

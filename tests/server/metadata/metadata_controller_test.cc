@@ -182,6 +182,7 @@ TEST_CASE("a node registers after the bootstrap of its cluster, whoever answers 
   HeldPeer peer;
   ControllerOptions options;
   options.node = {1, {1, 1}, 1, "127.0.0.1", 6540};
+  options.node.feature_level = kSupportedFeatureLevel;
   options.bootstrap_cluster = Uuid::random();
   options.peer = &peer;
   Controller controller(*loop, std::move(log), options);

@@ -48,6 +48,7 @@ class Nodes {
     node.log = log.get();
     ControllerOptions options;
     options.node = {id, {1, id}, ++node.incarnation, "127.0.0.1", static_cast<std::uint16_t>(id)};
+    options.node.feature_level = kSupportedFeatureLevel;
     options.bootstrap_cluster = {7, 7};
     options.peer = node.peer.get();
     options.snapshot_entries = 20;

@@ -36,6 +36,7 @@ class RunningController {
     loop_ = std::move(*loop);
     ControllerOptions options;
     options.node = {1, disk, incarnation, "127.0.0.1", 6540};
+    options.node.feature_level = kSupportedFeatureLevel;
     options.bootstrap_cluster = Uuid::random();
     options.snapshot_entries = 50;
     controller_ = std::make_unique<Controller>(*loop_, std::move(log), options);

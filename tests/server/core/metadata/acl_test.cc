@@ -32,7 +32,7 @@ Acl deny(const std::string& user, AclOperation operation, std::string name,
 
 struct Stored : History {
   Stored() : History(History::with_node()) {
-    REQUIRE(apply(RaiseFeatureLevelCommand{FeatureLevel::kSafeDefaults, {{1, 1}}}).status);
+    REQUIRE(apply(RaiseFeatureLevelCommand{kOldestServedLevel, {{1, 1}}}).status);
   }
   void add(std::vector<Acl> acls) { REQUIRE(apply(CreateAclsCommand{std::move(acls)}).status); }
   AclVerdict verdict(const std::string& user, AclOperation operation, std::string_view topic,

@@ -11,7 +11,7 @@ namespace andyx::server::test::identities_after_deletion_test {
 namespace {
 
 struct AtLevel : Cluster {
-  explicit AtLevel(FeatureLevel level = FeatureLevel::kSecondFailure) : Cluster(2) {
+  explicit AtLevel(FeatureLevel level = kOldestServedLevel) : Cluster(2) {
     REQUIRE(apply(RaiseFeatureLevelCommand{level, {{1, 1}, {2, 1}}}).status);
   }
 
@@ -43,7 +43,7 @@ TEST_CASE("the epochs of a topic name rise, also after its deletion has been for
 }
 
 TEST_CASE("a directory has one node id, and keeps it if an earlier second one is removed") {
-  AtLevel cluster(FeatureLevel::kLongRunning);
+  AtLevel cluster(FeatureLevel{2});
   RegisterNodeCommand second{.node_id = 3,
                              .disk_id = cluster.image().find_node(2)->disk_id,
                              .incarnation = 1,
@@ -52,9 +52,7 @@ TEST_CASE("a directory has one node id, and keeps it if an earlier second one is
                              .feature_level = kSupportedFeatureLevel};
   REQUIRE(cluster.apply(second).status);
   REQUIRE(
-      cluster
-          .apply(RaiseFeatureLevelCommand{FeatureLevel::kSecondFailure, {{1, 1}, {2, 1}, {3, 1}}})
-          .status);
+      cluster.apply(RaiseFeatureLevelCommand{kOldestServedLevel, {{1, 1}, {2, 1}, {3, 1}}}).status);
   REQUIRE(cluster.apply(RemoveNodeCommand{3}).status);
   CHECK(cluster.image().removed_nodes.size() == 0);
   CHECK(code_of(cluster.apply(second)) == ErrorCode::kNodeConflict);
@@ -82,8 +80,8 @@ TEST_CASE("the directory of a removed node cannot register, but an empty one can
   CHECK(cluster.image().find_node(2)->peer_life == 1);
 }
 
-TEST_CASE("below feature level 3, the metadata keeps nothing that older nodes would lack") {
-  AtLevel cluster(FeatureLevel::kLongRunning);
+TEST_CASE("entries below feature level 3 remember no deleted topic and no removed node") {
+  AtLevel cluster(FeatureLevel{2});
   cluster.create_and_delete("again");
   CHECK(cluster.create_and_delete("again") == 1);
   REQUIRE(cluster.apply(NodeLostCommand{.node_id = 2, .incarnation = 1}).status);

@@ -7,7 +7,7 @@
 namespace andyx::server::test::kafka_metadata_test {
 namespace {
 
-const RaiseFeatureLevelCommand kRaise{FeatureLevel::kSafeDefaults, {{1, 1}}};
+const RaiseFeatureLevelCommand kRaise{kOldestServedLevel, {{1, 1}}};
 const std::vector<KafkaListener> kListeners{{"inner", "localhost", 9092}, {"outer", "::1", 9093}};
 
 CreateTopicCommand topic_with(TopicName name, TopicConfigChange config = {}) {
@@ -24,7 +24,7 @@ struct WithTopic : History {
   const Topic& topic() const { return *image().find_topic(TopicId{1}); }
 };
 
-TEST_CASE_FIXTURE(WithTopic, "everything for Kafka needs the feature level and is in a snapshot") {
+TEST_CASE_FIXTURE(WithTopic, "everything for Kafka is in a snapshot") {
   const Acl acl{"a/b/c", "User:ann", AclResource::kGroup, AclPattern::kPrefixed,
                 "g",     "*",        AclOperation::kRead, AclPermission::kAllow};
   REQUIRE(apply(CreateIdentityCommand{{.name = "old"}}).status);
@@ -43,8 +43,6 @@ TEST_CASE_FIXTURE(WithTopic, "everything for Kafka needs the feature level and i
       topic_with(topic_name(".dot")),
       topic_with(topic_name(std::string(limits::kMaxTopicNameBytes, 'x'))),
       topic_with(group_topic_name())};
-  for (const Command& command : commands)
-    CHECK(code_of(apply(command)) == ErrorCode::kUnsupportedVersion);
   REQUIRE(apply(kRaise).status);
   for (const Command& command : commands) CHECK(apply(command).status);
 
@@ -77,7 +75,7 @@ TEST_CASE_FIXTURE(WithTopic, "a restarted node loses its listeners until it anno
   REQUIRE(apply(kRaise).status);
   REQUIRE(apply(SetKafkaListenersCommand{1, 1, kListeners}).status);
   RegisterNodeCommand again{1, {1, 1}, 1, "localhost", 6540};
-  again.feature_level = FeatureLevel::kSafeDefaults;
+  again.feature_level = kOldestServedLevel;
   REQUIRE(apply(again).status);
   CHECK(image().find_node(1)->kafka_listeners == kListeners);
   again.incarnation = 2;
@@ -147,10 +145,8 @@ TEST_CASE_FIXTURE(WithTopic, "the group topic has no scopes and cannot be named 
   CHECK(code_of(apply(topic_with(other))) == ErrorCode::kBadName);
 }
 
-TEST_CASE_FIXTURE(WithTopic,
-                  "the default retention needs the feature level and spares the group topic") {
+TEST_CASE_FIXTURE(WithTopic, "the default retention spares the group topic") {
   const RetentionPolicy policy{.hard_ms = 1};
-  CHECK(code_of(apply(SetRetentionCommand{"*", policy})) == ErrorCode::kUnsupportedVersion);
   REQUIRE(apply(kRaise).status);
   REQUIRE(apply(topic_with(group_topic_name())).status);
   REQUIRE(apply(SetRetentionCommand{"*", policy}).status);

@@ -52,7 +52,7 @@ TEST_CASE("the election of an outdated replica skips versions, but only from fea
   current.force_outdated_replica();
   CHECK(current.lost_until_us("locks") > current.topic("locks").created_us);
   CHECK(current.lost_until_us("single") == 0);
-  IndexedTopics held(FeatureLevel::kVisibleProblems);
+  IndexedTopics held(FeatureLevel{4});
   held.force_outdated_replica();
   CHECK(held.lost_until_us("locks") == 0);
 }

@@ -138,20 +138,16 @@ TEST_CASE("users are made, altered and deleted; a snapshot holds them") {
 }
 
 void raise_feature_level(History& history) {
-  RaiseFeatureLevelCommand command{FeatureLevel::kSafeDefaults, {}};
-  for (const NodeRecord& node : history.image().nodes)
-    command.nodes.push_back({node.id, node.incarnation});
+  const auto command = RaiseFeatureLevelCommand::for_all_nodes(history.image(), kOldestServedLevel);
   REQUIRE(code_of(history.apply(command)) == ErrorCode::kOk);
 }
 
-TEST_CASE("the monitor permission cannot be granted while older nodes would reject it") {
+TEST_CASE("the monitor permission can be granted to a new and to an existing user") {
   History history = History::with_node();
   const Grants monitor{{"*", kMonitor}};
   REQUIRE(code_of(history.apply(CreateIdentityCommand{{.name = "old"}})) == ErrorCode::kOk);
   const CreateIdentityCommand create{{.name = "new", .grants = monitor}};
   const AlterIdentityCommand alter{.name = "old", .grants = monitor, .seen = seen(history, "old")};
-  CHECK(code_of(history.apply(create)) == ErrorCode::kUnsupportedVersion);
-  CHECK(code_of(history.apply(alter)) == ErrorCode::kUnsupportedVersion);
   raise_feature_level(history);
   REQUIRE(code_of(history.apply(create)) == ErrorCode::kOk);
   REQUIRE(code_of(history.apply(alter)) == ErrorCode::kOk);
@@ -199,13 +195,12 @@ TEST_CASE(
   CHECK(stored("a") == none);
 }
 
-TEST_CASE("names from certificates and providers need feature level 1 and no password") {
+TEST_CASE("names from certificates and providers cannot have a password") {
   History history = History::with_node();
   const auto create = [&](const IdentitySpec& spec) {
     return code_of(history.apply(CreateIdentityCommand{spec}));
   };
   const std::string name = "spiffe://example.org/web";
-  CHECK(create({.name = name}) == ErrorCode::kUnsupportedVersion);
   raise_feature_level(history);
   const auth::Verifier secret = auth::make_verifier("pencil");
   CHECK(create({.name = name, .verifier = secret}) == ErrorCode::kBadArgument);
@@ -255,7 +250,7 @@ TEST_CASE("with a deleted level goes what was allowed there, and its tokens") {
 }
 
 TEST_CASE("a user stays in its tenant if its only scope is deleted, but not in an older log") {
-  for (const FeatureLevel level : {FeatureLevel::kSafeDefaults, FeatureLevel::kLongRunning}) {
+  for (const FeatureLevel level : {FeatureLevel{1}, kOldestServedLevel}) {
     History history = History::with_node();
     REQUIRE(history.apply(RaiseFeatureLevelCommand{level, {{1, 1}}}).status);
     REQUIRE(history.apply(CreateScopeCommand{"shop", {}}).status);
@@ -263,7 +258,7 @@ TEST_CASE("a user stays in its tenant if its only scope is deleted, but not in a
     REQUIRE(history.apply(CreateIdentityCommand{{.name = "u", .grants = {{"shop/a", 1}}}}).status);
     REQUIRE(history.apply(DeleteScopeCommand{"shop/a"}).status);
     Grants expected;
-    if (level == FeatureLevel::kLongRunning) expected = Grants{{"shop", role::kPlaceholder}};
+    if (level == kOldestServedLevel) expected = Grants{{"shop", role::kPlaceholder}};
     CHECK(found(history, "u")->spec.grants == expected);
   }
 }

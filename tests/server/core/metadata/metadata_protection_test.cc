@@ -7,13 +7,13 @@
 namespace andyx::server::test {
 namespace {
 
-// The topic shop/eu/web/orders, at the feature level of the two settings.
+// The topic shop/eu/web/orders.
 struct GuardedShop {
   History history = History::with_node();
   TopicId id = 0;
 
-  GuardedShop() {
-    REQUIRE(history.apply(RaiseFeatureLevelCommand{FeatureLevel::kSecondFailure, {{1, 1}}}).status);
+  explicit GuardedShop(FeatureLevel level = kOldestServedLevel) {
+    REQUIRE(history.apply(RaiseFeatureLevelCommand{level, {{1, 1}}}).status);
     REQUIRE(history.apply(CreateTopicCommand{{"shop", "eu", "web", "orders"}, 1, 1, {1}}).status);
     id = history.image().find_topic(TopicName{"shop", "eu", "web", "orders"})->id;
   }
@@ -58,7 +58,6 @@ TEST_CASE("a topic can override the protection of its tenant") {
 
 TEST_CASE("dead letters get only the protection of their source, also from a snapshot") {
   GuardedShop shop;
-  REQUIRE(shop.history.apply(RaiseFeatureLevelCommand{FeatureLevel::kVersion070, {{1, 1}}}).status);
   shop.change("shop", "protect-dead-letters", "true");
   REQUIRE(shop.history.apply(SetRetentionCommand{"shop/eu/web/orders", RetentionPolicy{10, 20, 30}})
               .status);
@@ -80,7 +79,6 @@ TEST_CASE("dead letters get only the protection of their source, also from a sna
 
 TEST_CASE("a source that is created as protected also protects its existing dead letters") {
   GuardedShop shop;
-  REQUIRE(shop.history.apply(RaiseFeatureLevelCommand{FeatureLevel::kVersion070, {{1, 1}}}).status);
   const TopicName dead{"shop", "eu", "web", "refunds.dead"};
   REQUIRE(shop.history.apply(CreateTopicCommand{dead, 1, 1, {1}}).status);
   CreateTopicCommand source{{"shop", "eu", "web", "refunds"}, 1, 1, {1}};
@@ -104,7 +102,7 @@ TEST_CASE("read-only suspends retention, and protected does not") {
 }
 
 TEST_CASE("an entry below feature level 4 still shortens the retention of a protected topic") {
-  GuardedShop shop;
+  GuardedShop shop(FeatureLevel{3});
   shop.change("shop", "protected", "true");
   const auto limit = [&](const char* at, std::int64_t hard_ms) {
     return code_of(
@@ -113,12 +111,11 @@ TEST_CASE("an entry below feature level 4 still shortens the retention of a prot
   CHECK(limit("shop", 30) == ErrorCode::kOk);
   CHECK(shop.orders().effective.retention.hard_ms == 30);
   CHECK(limit("shop/eu/web/orders", 20) == ErrorCode::kOk);
-  REQUIRE(shop.history.apply(RaiseFeatureLevelCommand{FeatureLevel::kVisibleProblems, {{1, 1}}})
-              .status);
+  REQUIRE(shop.history.apply(RaiseFeatureLevelCommand{FeatureLevel{4}, {{1, 1}}}).status);
   CHECK(limit("shop/eu/web/orders", 10) == ErrorCode::kProtected);
 }
 
-TEST_CASE("key-index fixes the partition count and the partitioner, wherever they are set") {
+TEST_CASE("key-index fixes the partition count, and the partitioner of a topic's scopes") {
   const std::vector<std::string> paths{"shop", "shop/eu", "shop/eu/web", "shop/eu/web/orders"};
   for (const std::string& index_at : paths) {
     for (const std::string& at : paths) {
@@ -128,9 +125,14 @@ TEST_CASE("key-index fixes the partition count and the partitioner, wherever the
       shop.change(at, "partitioner", "murmur2");
       shop.change(index_at, "key-index", "true");
       const AlterTopicCommand grow{.topic_id = shop.id, .replication_factor = 1, .placement = {1}};
-      for (const Command& command :
-           std::vector<Command>{grow, SetSettingsCommand{at, {{"partitioner", "crc32"}}},
-                                SetSettingsCommand{at, {{"partitioner", ""}}}}) {
+      std::vector<Command> commands{grow};
+      for (const char* partitioner : {"crc32", ""}) {
+        if (at == paths.back())
+          shop.change(at, "partitioner", partitioner);
+        else
+          commands.emplace_back(SetSettingsCommand{at, {{"partitioner", partitioner}}});
+      }
+      for (const Command& command : commands) {
         const Outcome rejected = shop.history.apply(command);
         REQUIRE(code_of(rejected) == ErrorCode::kBadArgument);
         CHECK(

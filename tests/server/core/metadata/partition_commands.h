@@ -15,7 +15,7 @@ class PartitionCommands {
   History first_history() {
     History history;
     REQUIRE(history.apply(BootstrapCommand{{7, 7}}).status);
-    RaiseFeatureLevelCommand raise{.level = FeatureLevel::kSecondFailure, .nodes = {}};
+    RaiseFeatureLevelCommand raise{.level = FeatureLevel{3}, .nodes = {}};
     for (NodeId node = 1; node <= kNodes; ++node) {
       REQUIRE(history.apply(registration(node, 1, true)).status);
       raise.nodes.push_back({node, 1});
@@ -94,7 +94,7 @@ class PartitionCommands {
             .host = "localhost",
             .port = 6'540,
             .intact = intact,
-            .feature_level = FeatureLevel::kSecondFailure};
+            .feature_level = FeatureLevel{3}};
   }
 
   CreateTopicCommand creation() {

@@ -16,7 +16,7 @@ struct RegistryImage {
   Image image = *History::with_node().shared();
   std::string name_space = "a/b/c";
 
-  RegistryImage() { image.feature_level = FeatureLevel::kLongRunning; }
+  RegistryImage() { image.feature_level = kOldestServedLevel; }
 
   const SchemaRegistry& registry() const { return schemas_of(image); }
   ErrorCode apply(const auto& command) {
@@ -111,16 +111,6 @@ TEST_CASE_FIXTURE(RegistryImage, "a tenant leaves room for the schemas of others
     CHECK(apply(large) == ErrorCode::kOk);
     CHECK(usage.update(std::make_shared<const Image>(image)).has_value() == (i == 4));
   }
-}
-
-TEST_CASE_FIXTURE(RegistryImage,
-                  "nothing about schemas is written while an older node could read it") {
-  image.feature_level = FeatureLevel::kSafeDefaults;
-  CHECK(apply(registration("s", 1)) == ErrorCode::kUnsupportedVersion);
-  apply(CreateScopeCommand{"a"});
-  CHECK(apply(SetSettingsCommand{"a", {{"schema-validation", "id"}}}) ==
-        ErrorCode::kUnsupportedVersion);
-  CHECK(apply(SetSettingsCommand{"a", {{"schema-validation", "false"}}}) == ErrorCode::kOk);
 }
 
 }  // namespace

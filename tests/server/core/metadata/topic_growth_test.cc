@@ -8,12 +8,12 @@ namespace andyx::server::test::topic_growth_test {
 namespace {
 
 void raise_level(Cluster& cluster) {
-  REQUIRE(cluster.apply(RaiseFeatureLevelCommand{FeatureLevel::kSafeDefaults, {{1, 1}}}).status);
+  REQUIRE(cluster.apply(RaiseFeatureLevelCommand{kOldestServedLevel, {{1, 1}}}).status);
 }
 
 void add_node(Cluster& cluster, NodeId node, std::uint8_t roles = kAllRoles) {
   RegisterNodeCommand command{node, {1, node}, 1, "localhost", 6540, 0, roles};
-  command.feature_level = FeatureLevel::kSafeDefaults;
+  command.feature_level = kOldestServedLevel;
   REQUIRE(cluster.apply(command).status);
 }
 

@@ -10,21 +10,11 @@
 namespace andyx::server::test::unconfirmed_acks_test {
 namespace {
 
-TEST_CASE("a limit of unconfirmed acks needs feature level 3, and is part of a snapshot") {
+TEST_CASE("a limit of unconfirmed acks is part of a snapshot") {
   Cluster cluster(2);
-  const auto raise_to = [&](FeatureLevel level) {
-    REQUIRE(cluster.apply(RaiseFeatureLevelCommand{level, {{1, 1}, {2, 1}}}).status);
-  };
-  raise_to(FeatureLevel::kLongRunning);
   const auto topic = static_cast<TopicId>(cluster.create("orders", 1, 1).result);
   const CreateSubscriptionCommand create{
       .topic_id = topic, .spec = {.name = "s"}, .delivery = {.max_unconfirmed_acks = 9}};
-  CHECK(cluster.apply(create).status.error().code == ErrorCode::kUnsupportedVersion);
-  CHECK(requested_policy(cluster.image(), false, {.max_unconfirmed_acks = 9}).error().code ==
-        ErrorCode::kUnsupportedVersion);
-  CHECK(requested_policy(cluster.image(), false, {.max_unconfirmed_acks = 0}).has_value());
-
-  raise_to(FeatureLevel::kSecondFailure);
   REQUIRE(cluster.apply(create).status);
   const auto decoded = decode_snapshot(encode_snapshot(cluster.image()));
   REQUIRE(decoded);
