@@ -70,7 +70,7 @@ def test_messages_that_a_group_loses_to_retention_are_counted(node: Node, topic:
     node.cli("produce", topic, stdin="order\n" * 100)
     for name, offset in ((group, 10), (f"finished-{group}", 100)):
         assert commit(coordinator_of(node, name), name, topic, {0: offset}) == [0]
-    node.cli("retention", "set", topic, "--hard", "1s")
+    node.cli("retention", "set", topic, "--retention", "1s")
     wait_for(lambda: metrics(node, "andyx_subscription_expired_messages_total", topic) == [0, 90], "the metric")
     assert commit(node, group, topic, {0: 100}) == [0]
     assert node.cli_json("subscription", "describe", topic, f"kafka:{group}")["partitions"][0]["expired"] == 90
@@ -109,7 +109,7 @@ def test_an_offset_beyond_the_end_does_not_count_as_caught_up(node: Node, topic:
     node.cli("produce", topic, stdin="order\n" * 100)
     assert commit(coordinator_of(node, group), group, topic, {0: 500}) == [0]
     assert wait_for(lambda: metrics(node, "andyx_subscription_lag_messages", topic)) == [100]
-    node.cli("retention", "set", topic, "--soft", "1s")
+    node.cli("retention", "set", topic, "--retention-soft", "1s")
     assert wait_for(lambda: node.partitions(topic)[0]["held_back_by"], "retention") == f"kafka:{group}"
 
 

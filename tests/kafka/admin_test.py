@@ -87,7 +87,7 @@ def setting(node: Node, topic: str, key: str) -> str:
 
 
 def retention(node: Node, topic: str) -> Any:
-    return node.cli_json("retention", "show", topic)["retention"]
+    return node.cli_json("retention", "describe", topic)["retention"]
 
 
 def produce_once(node: Node, topic: str, partition: int) -> int:
@@ -250,19 +250,19 @@ def test_retention_is_reported_as_it_applies(admin: Admin, node: Node, topic: st
 
     path = f"{topic}/p/c/t"
     assert admin.create(path) == 0
-    node.cli("retention", "set", topic + "/p", "--hard", "1d", "--yes")
+    node.cli("retention", "set", topic + "/p", "--retention", "1d", "--yes")
     assert admin.config(path, "retention.ms") == (str(DAY_MS), INHERITED)
     assert admin.edit(path, "retention.ms", "-1") == 0
     assert retention(node, path) == {"soft_ms": None, "hard_ms": None, "size_bytes": None}
     assert admin.own(path) == {"retention.ms": "-1"}
     assert admin.edit(path, "retention.ms", None, "DELETE") == 0
-    node.cli("retention", "set", topic + "/p", "--hard", "2d", "--yes")
+    node.cli("retention", "set", topic + "/p", "--retention", "2d", "--yes")
     assert admin.config(path, "retention.ms") == (str(2 * DAY_MS), INHERITED)
 
 
 def test_writing_back_a_reported_value_does_not_make_soft_retention_hard(admin: Admin, node: Node, topic: str) -> None:
     assert admin.create(topic) == 0
-    node.cli("retention", "set", topic, "--soft", "1d", "--yes")
+    node.cli("retention", "set", topic, "--retention-soft", "1d", "--yes")
     assert admin.own(topic) == {"retention.ms": str(DAY_MS)}
     assert admin.edit(topic, "retention.ms", str(DAY_MS)) == 0
     assert retention(node, topic) == {"soft_ms": DAY_MS, "hard_ms": None, "size_bytes": None}

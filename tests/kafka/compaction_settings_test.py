@@ -103,7 +103,7 @@ def test_native_settings_are_inherited_and_shown_to_kafka_clients(admin: Admin, 
         assert cli_error(node, "topic", "settings", path, "--set", bad) == "bad_argument"
 
 
-@pytest.mark.parametrize("limit", ["--soft", "--hard"])
+@pytest.mark.parametrize("limit", ["--retention-soft", "--retention"])
 def test_retention_deletes_only_if_the_policy_includes_delete(limit: str, node: Node, topic: str) -> None:
     state, both = f"{topic}/p/c/state", f"{topic}/p/c/both"
     for name in (state, both):
@@ -116,7 +116,7 @@ def test_retention_deletes_only_if_the_policy_includes_delete(limit: str, node: 
     write(node, both, "a=2")
     wait_for(lambda: node.partitions(both)[0]["start_offset"] == 2, "retention")
     assert stored(node, state) == [(0, "a", "1")]
-    assert [node.cli_json("retention", "show", name)["retention_suspended"] for name in (state, both)] == [True, False]
+    assert [node.cli_json("retention", "describe", name)["retention_suspended"] for name in (state, both)] == [True, False]
 
 
 def test_dead_letters_are_neither_compacted_nor_redriven(admin: Admin, node: Node, topic: str) -> None:
@@ -265,7 +265,7 @@ def test_the_command_line_asks_before_a_new_policy_deletes_messages(node: Node, 
     assert asks_first(node, *compact)
     assert setting(node, path, "cleanup-policy") == "delete"
     assert not asks_first(node, *compact, "--yes")
-    assert not asks_first(node, "retention", "set", topic, "--hard", "1s")  # it does not apply
+    assert not asks_first(node, "retention", "set", topic, "--retention", "1s")  # it does not apply
     assert asks_first(node, *inherit)
     assert asks_first(node, "topic", "alter", path, "--set", "cleanup-policy=compact,delete")
     assert setting(node, path, "cleanup-policy") == "compact"

@@ -19,7 +19,7 @@ WEEK_MS = 7 * 86_400_000
 
 
 def origin(node: Node, path: str) -> str:
-    return str(node.cli_json("retention", "show", path)["retention_origin"])
+    return str(node.cli_json("retention", "describe", path)["retention_origin"])
 
 
 def start_offset(node: Node, topic: str) -> int:
@@ -62,15 +62,15 @@ def test_the_default_deletes_only_from_topics_without_a_policy(start_node: Calla
         create_with_kafka(admin, name, config)
     for name in (*kept, "shop/p/c/orders", "plain"):
         node.http("POST", f"/api/v3/topics/{name}/messages", b"old", {"Andyx-Key": "k"})
-    node.cli("retention", "set", "shop", "--hard", "7d")
+    node.cli("retention", "set", "shop", "--retention", "7d")
     options = {"bootstrap.servers": node.kafka, "group.id": "readers"}
     consumer = Consumer(options)
     consumer.commit(offsets=[TopicPartition("forever", 0, 1)], asynchronous=False)
     consumer.close()
 
-    asked = question(node, "retention", "set", "--cluster", "--hard", "1ms")
+    asked = question(node, "retention", "set", "--cluster", "--retention", "1ms")
     assert [name for name in (*kept, "orders", "plain") if f"/{name}:" in asked] == ["plain"]
-    node.cli("retention", "set", "--cluster", "--hard", "1ms")
+    node.cli("retention", "set", "--cluster", "--retention", "1ms")
     wait_for(lambda: start_offset(node, "plain") == 1, "the default to apply to an existing topic")
 
     node.stop()
@@ -90,7 +90,7 @@ def test_the_default_is_reported_where_it_applies(start_node: Callable[..., Node
     assert node.http("PUT", DEFAULT, {"hard_ms": WEEK_MS})["retention"]["hard_ms"] == WEEK_MS
     create_with_kafka(admin, "both", {"cleanup.policy": "compact,delete", "retention.bytes": "1000000"})
     assert [origin(node, path) for path in ("--cluster", "default", "plain")] == ["*"] * 3
-    assert "the cluster's default" in node.cli("retention", "show", "plain")
+    assert "the cluster's default" in node.cli("retention", "describe", "plain")
     assert [retention_ms(admin, name) for name in ("plain", "both")] == [WEEK_MS, -1]
     assert [tenant["path"] for tenant in node.http("GET", "/api/v3/tenants")["tenants"]] == ["default"]
 
@@ -118,7 +118,7 @@ def test_changes_that_expose_messages_to_the_default_need_confirmation(start_nod
     node.http("PUT", "/api/v3/topics/state", {"compacted": True})
     for name in ("state", "shop/p/c/orders"):
         node.http("POST", f"/api/v3/topics/{name}/messages", b"old", {"Andyx-Key": "k"})
-    node.cli("retention", "set", "shop", "--hard", "7d")
+    node.cli("retention", "set", "shop", "--retention", "7d")
     node.http("PUT", DEFAULT, {"hard_ms": 1})
     for command in ("retention delete shop", "topic settings state --set cleanup-policy=delete"):
         assert "1 message" in question(node, *command.split())
@@ -140,4 +140,4 @@ def test_a_backup_contains_the_default(servers: Servers, tmp_path: Path) -> None
     restore: list[str | Path] = [SERVER, "metadata", "restore", tmp_path / "backup", "--data-dir", node.data]
     subprocess.run(restore, env=ENVIRONMENT, timeout=PATIENCE_S, check=True)
     node.start()
-    assert node.cli_json("retention", "show", "plain")["retention"]["hard_ms"] == WEEK_MS
+    assert node.cli_json("retention", "describe", "plain")["retention"]["hard_ms"] == WEEK_MS

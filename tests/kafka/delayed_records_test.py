@@ -12,7 +12,7 @@ from support.aging import DAY_S, HOUR_S, Clock, metrics
 from support.backups import SMALL_CHUNKS, TIERED, Store, back_up, evict, restore
 from support.mirroring import READ_ONLY, Mirror, SourceRecord, source_batch
 from support.nodes import Node, run_program
-from support.packages import released_cli, released_program
+from support.packages import released_program
 from support.raw import record_batch
 from support.records import fetch, new_producer, produce, values_of
 from support.servers import Servers
@@ -99,7 +99,7 @@ def test_a_record_is_delayed_for_a_share_group(timed: Timed) -> None:
 def test_a_released_client_sees_the_delivery_time(node: Node, topic: str, tmp_path: Path) -> None:
     node.create_topic(topic)
     assert produce(node, topic, jobs(HOUR_S, 0)).error_code == 0
-    read = run_program(released_cli("4c318a91", tmp_path), "--server", node.address, "-o", "json", "read", topic)
+    read = run_program(released_program("andyx-cli", tmp_path), "--server", node.address, "-o", "json", "read", topic)
     assert ["deliver_at" in json.loads(line) for line in read.stdout.splitlines()] == [True, False]
 
 
@@ -234,17 +234,3 @@ def test_the_delays_of_an_open_transaction_do_not_hide_the_lag(node: Node, topic
     wait_for_counts(node, topic, "s", delayed=1)
     assert counts(node, topic, "s", "lag_messages") == (1,)
     producer.commit_transaction(PATIENCE_S)
-
-
-def test_the_header_is_ignored_and_counted_until_an_upgrade_is_finished(servers: Servers, tmp_path: Path) -> None:
-    node = servers.new_node()
-    current, node.program = node.program, released_program("4c318a91", "andyx-server", tmp_path)
-    node.start()
-    node.create_topic("t")
-    node.program = current
-    node.options += ["--hold-upgrade"]
-    node.restart()
-    assert produce(node, "t", jobs(HOUR_S, 400 * DAY_S)).error_code == 0
-    assert consume(node, "t", "s", 2) == ["0", "1"]
-    assert metrics(node, IGNORED) == [2]
-    assert node.try_cli("apply", "-", stdin="[group.g]\nshare.delivery.count.limit = 3").returncode == 3

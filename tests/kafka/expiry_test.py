@@ -13,7 +13,6 @@ from support.aging import DAY_S, HOUR_S, Clock, metrics
 from support.backups import Store, back_up, restore
 from support.mirroring import LOG_APPEND_TIME, READ_ONLY, Mirror, SourceRecord, source_batch
 from support.nodes import Cluster, Node
-from support.packages import released_program
 from support.raw import record_batch
 from support.raw_worker import RawWorker
 from support.records import fetch, produce, values_of
@@ -315,28 +314,6 @@ def test_the_header_in_a_mirrored_batch_is_honored(node: Node, topic: str, attri
     assert consume(node, topic, "s", 3) == ["live"] * 3
     wait_for_counts(node, topic, "s", ttl_expired=3, dead_lettered=3, lag_messages=0)
     assert [letter["andyx-dead-offset"] for letter in dead_letters(node, topic)] == ["11", "21", "31"]
-
-
-@pytest.mark.failover
-def test_nothing_expires_while_an_older_node_could_become_the_main(
-    new_cluster: Callable[..., Cluster], topic: str, tmp_path: Path
-) -> None:
-    cluster = new_cluster(size=2)
-    old, new = cluster
-    current, old.program = old.program, released_program("92ecf9c", "andyx-server", tmp_path)
-    cluster.start()
-    cluster.create_topic(topic)
-    cluster.elect(topic, new)
-    send_kafka(new, topic, "expired", "1")
-    send_delayed(new, topic, 1)
-    new.cli("produce", topic, "live")
-    assert consume(new, topic, "before", 2) == ["expired", "live"]
-    assert "feature level" in new.try_cli("topic", "cancel", topic, "0:1").stderr
-    old.stop()
-    old.program = current
-    cluster.start()
-    wait_for(lambda: all(node.cli_json("cluster", "status")["feature_level"] >= 3 for node in cluster), "the feature level")
-    assert consume(new, topic, "after", 1) == ["live"]
 
 
 @pytest.mark.failover

@@ -133,7 +133,7 @@ def test_soft_retention_keeps_what_a_group_has_not_read(node: Node, topic: str, 
     fill(node, topic, 10)
     commit(node.kafka, group, TopicPartition(topic, 0, 4))
     wait_for(lambda: listed(node, topic))
-    node.cli("retention", "set", topic, "--soft", "1", "--yes")
+    node.cli("retention", "set", topic, "--retention-soft", "1ms", "--yes")
     assert wait_for(start) == 4
 
     admin = AdminClient({"bootstrap.servers": node.kafka})
@@ -145,7 +145,7 @@ def test_soft_retention_sees_a_group_that_has_just_replaced_a_subscription(node:
     node.create_topic(topic)
     node.cli("subscription", "create", topic, "old")
     fill(node, topic, 10)
-    node.cli("retention", "set", topic, "--soft", "1", "--yes")
+    node.cli("retention", "set", topic, "--retention-soft", "1ms", "--yes")
     consumer = Consumer({"bootstrap.servers": node.kafka, "group.id": group})
     consumer.committed([TopicPartition(topic, 0)], PATIENCE_S)
     node.http("GET", "/api/v3/activities/subscriptions")  # The node now has positions without the group.

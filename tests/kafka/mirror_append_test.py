@@ -15,7 +15,6 @@ from support.backups import SMALL_CHUNKS, TIERED, Store, back_up, evict, read, r
 from support.groups import commit, coordinator_of
 from support.mirroring import CONTROL, DELETE_HORIZON, LOG_APPEND_TIME, READ_ONLY, Mirror, State, source_batch
 from support.mirroring import SourceRecord as Record
-from support.packages import released_program
 from support.raw import batches_of, record_batch
 from support.records import LATEST, MAX_TIMESTAMP, fetch, list_offset, new_producer, produce
 from support.relays import Relays
@@ -112,7 +111,7 @@ def test_every_reader_finds_the_records_at_their_offsets(start_node):
     stored = [batch for batch in fetch_batches(node, "t") if len(list(batch)) > 0]
     assert [(one.attributes, one.producer_id) for one in stored] == [(1, -1), (4, -1), (0x40, -1), (3, -1), (2, -1)]
     # The batch without a timestamp is the only recent one.
-    assert read(node, "t", "--since", "1h", "--format", r"%o\n") == offsets[-1:]
+    assert read(node, "t", "--from", "1h", "--format", r"%o\n") == offsets[-1:]
     with contextlib.closing(Consumer({"bootstrap.servers": node.kafka, "group.id": "g"})) as consumer:
         consumer.assign([TopicPartition("t", 0, 0)])
         assert [wait_for(lambda: consumer.consume(1, 1))[0].offset() for _ in RECORDS] == list(map(int, offsets))
@@ -252,16 +251,6 @@ def test_a_tiered_copy_is_restored_with_its_note(start_node, tmp_path):
     restore(node, *store.options, "--take-over")
     for topic in ("plain", "tiered"):
         check_copy(node, topic)
-
-
-def test_no_note_is_written_while_a_node_of_version_0_4_remains(new_cluster, tmp_path):
-    cluster = new_cluster()
-    cluster[1].program = released_program("92ecf9c", "andyx-server", tmp_path)
-    cluster.start()
-    cluster.create_topic("t")
-    with Mirror(cluster.elect("t", cluster[2]), "t") as mirror:
-        assert error_of(mirror.append, 0, 0, note=b"note").code == "unsupported_version"
-        assert error_of(mirror.set_positions, "g", {0: (0, "")}).code == "unsupported_version"
 
 
 @pytest.mark.failover

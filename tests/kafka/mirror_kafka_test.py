@@ -88,7 +88,7 @@ def test_a_group_and_a_producer_continue_after_the_move(
         mirror.await_copy()
         assert mirror.result("verify") == mirror.result("promote") == []
     assert_same(kafka.address, node.kafka, topic, 2)
-    assert str(100 * 3_600_000) in node.cli("--output", "json", "retention", "show", f"default/default/default/{topic}")
+    assert str(100 * 3_600_000) in node.cli("--output", "json", "retention", "describe", f"default/default/default/{topic}")
     send(node.kafka, topic, range(10), 2)
     everything = [record[:2] for record in contents(node.kafka, topic, 2)]
     assert len(everything) == 520 - 7 + 10

@@ -88,7 +88,7 @@ def test_a_rehearsal_shows_what_moves_and_what_is_kept(source: Node, node: Node,
     assert groups.committed(groups.coordinator_of(node, group), group) == {}
     assert mirror.states() == [("mirroring", None)]
     assert mirror.refusals("--accept", "group_active") == set()
-    assert "31536000000" in node.cli("--output", "json", "retention", "show", f"default/default/default/{topic}")
+    assert "31536000000" in node.cli("--output", "json", "retention", "describe", f"default/default/default/{topic}")
     assert "200000" in node.cli("--output", "json", "topic", "settings", topic)
 
 

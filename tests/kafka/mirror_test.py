@@ -63,7 +63,7 @@ def test_records_keep_their_offsets_and_aborted_ones_never_appear(
         assert_same(source.kafka, node.kafka, topic, 2)
         assert codecs(node, topic) == codecs(source, topic) == set(range(5))
         assert settings(node, topic).items() >= {"read-only": "true", "partitioner": "crc32"}.items()
-        assert "86400000" in node.cli("--output", "json", "retention", "show", f"default/default/default/{topic}")
+        assert "86400000" in node.cli("--output", "json", "retention", "describe", f"default/default/default/{topic}")
 
         source.cli("topic", "alter", topic, "--partitions", "3", "--yes")
         create_topic(source.kafka, f"{topic}-new", 1, {"message.timestamp.type": "LogAppendTime"})
@@ -538,7 +538,7 @@ def test_an_inherited_policy_does_not_replace_unlimited_retention(source: Node, 
         assert mirror.result("promote") == []
     node.cli("retention", "set", "shop", "--retention", "1h", "--yes")
     century_ms = 100 * 366 * 86_400_000
-    assert str(century_ms) in node.cli("--output", "json", "retention", "show", f"shop/web/eu/{topic}")
+    assert str(century_ms) in node.cli("--output", "json", "retention", "describe", f"shop/web/eu/{topic}")
 
 
 def test_a_backlog_larger_than_the_buffers_is_copied(source: Node, node: Node, mirror: Mirror, topic: str) -> None:

@@ -267,13 +267,10 @@ def test_a_redrive_passes_the_transactions_in_a_dead_letter_topic(node: Node, to
     assert [payload for _, payload in read(node, topic)] == ["a=1", "b=1", "c=1", "b=2"]
 
 
-@pytest.mark.parametrize("release", ["2251891", "9cef01d", "5b45825", "92ecf9c", "4c318a91", "79562cb5"])
-def test_a_released_cli_reads_and_consumes(
-    cold_node: Node, compacted: tuple[str, Seen], release: str, tmp_path: Path
-) -> None:
-    program = packages.released_cli(release, tmp_path)
+def test_the_released_cli_reads_and_consumes(cold_node: Node, compacted: tuple[str, Seen], tmp_path: Path) -> None:
+    program = packages.released_program("andyx-cli", tmp_path)
     topic, expected = compacted
-    subscription = ["--subscription", release, "--from", "earliest"]
+    subscription = ["--subscription", "released-cli", "--from", "earliest"]
     for words in (["read", topic], ["consume", topic, *subscription, "--count", str(len(expected))]):
         command: list[str | Path] = [program, "--server", cold_node.native, *words, "--print", "json"]
         printed = subprocess.check_output(command, env=ENVIRONMENT, timeout=PATIENCE_S)

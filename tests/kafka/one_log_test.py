@@ -2,9 +2,7 @@
 
 import functools
 import json
-import os
 import subprocess
-import sys
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterable, Sequence
@@ -19,11 +17,9 @@ import pytest
 from native_readers_test import receive
 from support import packages
 from support.nodes import ENVIRONMENT, Cluster, Node
-from support.packages import REPOSITORY
 from support.waiting import PATIENCE_S, wait_for
 
 PATIENCE_MS = int(PATIENCE_S * 1000)
-RELEASE = "9cef01d"
 TIME_MS = 1_700_000_000_123
 
 
@@ -140,11 +136,6 @@ def native_consume(node: Node, topic: str, count: int, name: str = "s", **option
 def content_of(messages: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
     set_by_server = ("partition", "offset", "append_time", "id")
     return [{name: value for name, value in each.items() if name not in set_by_server} for each in messages]
-
-
-def without_nulls(value: Any) -> Any:
-    """Returns JSON with an empty string for each null."""
-    return json.loads(json.dumps(value).replace(": null", ': ""'))
 
 
 # ---- From Kafka clients ----
@@ -357,78 +348,19 @@ def test_native_clients_accept_every_kafka_topic_name(node: Node, name: str) -> 
     assert [each.message.key for each in letters] == [RECORDS[0].key]
 
 
-# ---- Released clients ----
-
-RELEASED_READER = """
-import json, sys
-import andyx.blocking
-assert not hasattr(andyx, "NULL"), "this is not the released client"
-server, topic, count = sys.argv[1:]
-with andyx.blocking.connect(server) as client:
-    read = list(client.admin.messages(topic, 0))
-    with client.subscribe(topic, "released", start="earliest") as consumer:
-        consumed = []
-        for _ in range(int(count)):
-            consumed.append(consumer.receive(60_000))
-            consumer.acknowledge(consumed[-1])
-assert read == consumed
-print(json.dumps([[each.payload.hex(), [[name, value.hex()] for name, value in each.headers]] for each in read]))
-"""
-
-
-def write_with_both_protocols(node: Node, topic: str) -> list[Record]:
-    kafka_write(node, topic, RECORDS, **{"compression.codec": "snappy"})
-    native_write(node, topic, RECORDS, compression="zstd")
-    return 2 * RECORDS
-
-
-def test_the_released_python_client_reads_nulls_as_empty(node: Node, topic: str, tmp_path: Path) -> None:
-    command: list[str | Path] = ["git", "-C", REPOSITORY, "archive", f"{RELEASE}:clients/python/src"]
-    archive = subprocess.run(command, capture_output=True, check=False)
-    if archive.returncode != 0:
-        pytest.skip(f"commit {RELEASE} is not in this checkout")
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
-    node.create_topic(topic)
-    records = write_with_both_protocols(node, topic)
-    output = subprocess.check_output(
-        [sys.executable, "-c", RELEASED_READER, node.native, topic, str(len(records))],
-        env={**ENVIRONMENT, "PYTHONPATH": os.pathsep.join([str(tmp_path), *sys.path])},
-        timeout=PATIENCE_S,
-    )
-    assert json.loads(output) == [
-        [(each.value or b"").hex(), [[name, (value or b"").hex()] for name, value in each.headers]] for each in records
-    ]
-
-
-@pytest.fixture(scope="module")
-def released_cli(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return packages.released_cli(RELEASE, tmp_path_factory.mktemp("released"))
-
-
-def test_the_released_cli_reads_nulls_as_empty_directly_and_through_a_proxy(
-    cluster: Cluster, topic: str, released_cli: Path
-) -> None:
+def test_the_released_cli_reads_nulls_directly_and_through_a_proxy(cluster: Cluster, topic: str, tmp_path: Path) -> None:
+    released_cli = packages.released_program("andyx-cli", tmp_path)
     cluster.create_topic(topic)
     main = cluster.main_of(topic)
     proxy = next(each for each in cluster if each is not main)
-    count = str(len(write_with_both_protocols(main, topic)))
-    expected = [{name: value for name, value in each.items() if name != "header_list"} for each in 2 * AS_JSON]
+    kafka_write(main, topic, RECORDS, **{"compression.codec": "snappy"})
+    native_write(main, topic, RECORDS, compression="zstd")
+    count = str(2 * len(RECORDS))
     for name, route in (("direct", ["--server", main.native]), ("proxied", ["--server", proxy.native, "--front-door"])):
         for words in (["read", topic], ["consume", topic, "-s", name, "--from", "earliest", "--count", count]):
             output = subprocess.check_output(
                 [released_cli, *route, *words, "--print", "json"], env=ENVIRONMENT, timeout=PATIENCE_S
             )
-            assert content_of(map(json.loads, output.splitlines())) == without_nulls(expected)
+            assert content_of(map(json.loads, output.splitlines())) == 2 * AS_JSON
     with proxy.client(front_door=True) as client:
         assert list(map(record_of, client.admin.messages(topic, 0))) == 2 * RECORDS
-
-
-def test_batches_that_are_rebuilt_for_a_released_client_fit_into_frames(
-    node: Node, topic: str, released_cli: Path
-) -> None:
-    node.create_topic(topic)
-    # A few kilobytes as they are stored, and more than one frame can carry without compression.
-    native_write(node, topic, [Record(None, b"x" * 1_000_000, (("null", None),))] * 12, compression="zstd")
-    for words in (["read", topic], ["consume", topic, "-s", "s", "--from", "earliest", "--count", "12"]):
-        command: list[str | Path] = [released_cli, "--server", node.native, *words, "--format", "%S %h,"]
-        assert subprocess.check_output(command, env=ENVIRONMENT, timeout=PATIENCE_S) == b"1000000 null=," * 12

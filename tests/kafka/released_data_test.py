@@ -2,7 +2,6 @@
 
 import hashlib
 import json
-import subprocess
 from typing import Any
 
 import confluent_kafka as kafka
@@ -10,7 +9,7 @@ import pytest
 from confluent_kafka import admin
 
 from support.nodes import Node
-from support.packages import REPOSITORY
+from support.packages import unpack_released
 from support.servers import Servers
 from support.timed_messages import wait_for_counts
 from support.waiting import PATIENCE_S, wait_for
@@ -57,15 +56,12 @@ def state_of(node: Node) -> dict[str, Any]:
 
 def released_node(servers: Servers, release: str, directory: str) -> Node:
     """Returns a stopped node with that data directory. The expected files are in the folder `exp` next to it."""
-    node = servers.new_node("--kafka-offsets-retention-ms", str(CENTURY_MS))
-    folder = node.data.parent
-    for archive in ("data.tar.xz", "expected.tar.xz"):
-        subprocess.run(["tar", "-xf", REPOSITORY / "tests/released" / release / archive, "-C", folder], check=True)
-    (folder / directory).rename(node.data)
+    node = servers.stored_node(release, "data", directory, "--kafka-offsets-retention-ms", str(CENTURY_MS))
+    unpack_released(release, "expected", node.directory)
     return node
 
 
-@pytest.mark.parametrize("release", ["5b45825", "92ecf9c", "4c318a91", "79562cb5"])
+@pytest.mark.parametrize("release", ["5b45825", "92ecf9c", "4c318a91", "79562cb5", "718cc256"])
 def test_records_transactions_offsets_and_acls_survive_the_upgrade(servers: Servers, release: str) -> None:
     node = released_node(servers, release, "kafka")
     expected = json.loads((node.data.parent / "exp/kafka.json").read_text())
@@ -84,7 +80,7 @@ def test_records_transactions_offsets_and_acls_survive_the_upgrade(servers: Serv
 
 
 @pytest.mark.parametrize("restarts", [False, True], ids=["first-start", "second-start"])
-@pytest.mark.parametrize("release", ["79562cb5"])
+@pytest.mark.parametrize("release", ["79562cb5", "718cc256"])
 def test_a_share_group_keeps_its_key_order_back_off_and_delays(servers: Servers, release: str, restarts: bool) -> None:
     """Of a1, b1, a2, b2, a3 and a delayed record, the group has accepted b1 and b2, and has released a1."""
     node = released_node(servers, release, "queues")

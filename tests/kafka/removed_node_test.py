@@ -32,7 +32,6 @@ def start_with_fourth_node(new_cluster: Callable[..., Cluster], roles: str) -> C
     cluster = new_cluster(size=4)
     cluster[4].options += ["--roles", roles]
     cluster.start()
-    wait_for(lambda: cluster[1].cli_json("cluster", "status")["feature_level"] >= 2, "the feature level")
     return cluster
 
 

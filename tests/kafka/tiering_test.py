@@ -38,7 +38,7 @@ def test_readers_find_tiered_messages(tiered: Node) -> None:
     tiered.cli("topic", "settings", "t", "--set", "local-retention-ms=-1")
     values += fill(tiered, "t", 1, "local")
     tiered.restart()
-    assert read(tiered, "t") == read(tiered, "t", "--since", "1h") == values
+    assert read(tiered, "t") == read(tiered, "t", "--from", "1h") == values
     assert tiered.cli("consume", "t", "-s", "s", "--from", "earliest", "-n", "201").split() == values
     assert values_of(fetch(tiered, "t", 77))[0] == values[77].encode()
     expected = {EARLIEST: 0, MAX_TIMESTAMP: 199, EARLIEST_LOCAL: 200, LATEST_TIERED: 199, EARLIEST_PENDING_UPLOAD: 200}
@@ -90,11 +90,11 @@ def test_retention_counts_the_disk_and_the_store_together(tiered: Node) -> None:
     evict(tiered, "t")
     values += fill(tiered, "t", 20, "local")
     batch_bytes = tiered.partitions("t")[0]["remote_bytes"] // 100
-    tiered.cli("retention", "set", "t", "--size", str(50 * batch_bytes))
+    tiered.cli("retention", "set", "t", "--retention-size", f"{50 * batch_bytes}B")
     start = wait_for(lambda: tiered.partitions("t")[0]["start_offset"], "size retention")
     assert 66 <= start <= 70  # it deletes whole blocks
     assert read(tiered, "t") == values[start:]
-    tiered.cli("retention", "set", "t", "--hard", "1s")
+    tiered.cli("retention", "set", "t", "--retention", "1s")
     wait_for(lambda: tiered.partitions("t")[0]["start_offset"] == 120, "hard retention")
 
 
@@ -110,7 +110,7 @@ def test_a_damaged_chunk_is_never_skipped(tiered: Node, store: Store, damage: st
     store.objects("indexes")[-1].unlink()  # its chunk has a copy
     tiered.restart()
     assert fetch(tiered, "t").error_code == KafkaError.KAFKA_STORAGE_ERROR
-    assert read(tiered, "t", "--offset", "20") == values[20:]
+    assert read(tiered, "t", "--from", "offset:20") == values[20:]
     command = [str(CLI), "--server", tiered.native, "consume", "t", "-s", "s", "--from", "earliest", "-n", "30"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=ENVIRONMENT) as cli:
         try:
@@ -138,7 +138,7 @@ def test_a_node_serves_its_disks_during_an_outage(tiered: Node, store: Store, tm
     store.path.rename(tmp_path / "away")
     tiered.restart()
     new = fill(tiered, "t", 10, "new")
-    assert read(tiered, "t", "--offset", "10") == new
+    assert read(tiered, "t", "--from", "offset:10") == new
     assert fetch(tiered, "t").error_code == KafkaError.KAFKA_STORAGE_ERROR
     assert cli_error(tiered, "backup", "restore-topic", "t", "--as", "u") == "object_store_unavailable"
     assert tiered.cli_json("cluster", "status")["status"] == "online"

@@ -2,14 +2,12 @@
 
 import time
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 from confluent_kafka import KafkaError
 
 from support.nodes import Node
 from support.operating import BROKER, configs, configure
-from support.packages import released_program
 from support.problems import await_cleared, await_problem
 from support.raw import CODECS, batches_of, record_batch, records_of
 from support.records import fetch, produce, values_of
@@ -63,7 +61,7 @@ def test_retention_bytes_is_a_floor_and_a_native_limit_a_ceiling(node: Node, top
         produce(node, topic, record_batch([bytes(10_000)]))
     assert configure(node, topic, {"retention.bytes": 25_000}) == 0
     assert wait_for(lambda: node.partitions(topic)[0]["start_offset"]) == 2
-    node.cli("retention", "set", topic, "--size", "24000")
+    node.cli("retention", "set", topic, "--retention-size", "24000B")
     wait_for(lambda: node.partitions(topic)[0]["start_offset"] == 3)
 
 
@@ -94,15 +92,9 @@ def test_topics_inherit_the_defaults_of_the_brokers(start_node: Callable[..., No
     assert (configs(node, "", BROKER), configs(node, topic)["retention.ms"]) == ({}, "-1")
 
 
-def test_an_ignored_value_takes_effect_only_when_it_is_changed(servers: Servers, topic: str, tmp_path: Path) -> None:
-    node = servers.new_node()
-    current, node.program = node.program, released_program("5b45825", "andyx-server", tmp_path)
-    node.start()
-    node.create_topic(topic)
+def test_an_ignored_value_takes_effect_only_when_it_is_changed(servers: Servers) -> None:
+    node, topic = servers.stored_node("5b45825", "extra", "ignored-configs"), "t"
     stored = {AFTER: "1000", "remote.storage.enable": "true", "unclean.leader.election.enable": "true"}
-    wait_for(lambda: configure(node, topic, stored) == 0)
-    node.stop()
-    node.program = current
     node.start()
     wait_for(lambda: f"has no effect: {AFTER}=1000" in node.log())
     assert configure(node, topic, stored) == 0

@@ -264,7 +264,7 @@ def test_nothing_deletes_an_open_transaction(node: Node, topic: str) -> None:
     produce(node, topic, record_batch([b"later"]))
     assert delete_records(node, topic, 3, timeout_ms=100).error_code == errors.OffsetOutOfRangeError.errno
     assert list_offset(node, topic, EARLIEST).offset == 0
-    node.cli("retention", "set", topic, "--hard", "1s")
+    node.cli("retention", "set", topic, "--retention", "1s")
     wait_for(lambda: list_offset(node, topic, EARLIEST).offset > 0, "retention")
     assert delete_records(node, topic, -1, timeout_ms=100).low_watermark == 2
     node.cli("topic", "purge", topic, "--yes", "--before", "offset:3")

@@ -66,7 +66,7 @@ def test_an_unavailable_coordinator_hides_only_its_own_groups(start_cluster: Cal
     wait_for(lambda: sum(each["alive"] for each in node.cli_json("cluster", "status")["nodes"]) == 3, "the failover")
     wait_for(lambda: "note" in node.http("GET", ACTIVITIES), "a note")
     main = cluster.main_of("orders")
-    node.cli("retention", "set", "orders", "--soft", "1", "--yes")
+    node.cli("retention", "set", "orders", "--retention-soft", "1ms", "--yes")
     available = check_lists(node)
     await_problem(node, "groups_missing")
 

@@ -42,7 +42,7 @@ def test_retention_recovers_from_a_write_in_the_future(shifted: Shifted, topic: 
     node.restart()
     clock.set_ahead(2 * DAY_S)
     node.cli("produce", topic, "recent")
-    node.cli("retention", "set", topic, "--hard", "1d")
+    node.cli("retention", "set", topic, "--retention", "1d")
     assert wait_for(lambda: start_of(node, topic), "retention") == 2
 
 
@@ -51,7 +51,7 @@ def test_a_write_in_the_past_does_not_expire_earlier_messages(shifted: Shifted, 
     for days, message in ((0, "old"), (2, "recent"), (-365, "past"), (2, "latest")):
         clock.set_ahead(days * DAY_S)
         node.cli("produce", topic, message)
-    node.cli("retention", "set", topic, "--hard", "1d")
+    node.cli("retention", "set", topic, "--retention", "1d")
     assert wait_for(lambda: start_of(node, topic), "retention") == 1
 
 
@@ -76,7 +76,7 @@ def test_the_majority_outvotes_a_wrong_clock(new_cluster: Callable[..., Cluster]
     cluster.start()
     cluster.create_topic(topic, 1, "--replication-factor", "1")
     main = cluster.main_of(topic)
-    main.cli("retention", "set", topic, "--hard", "7d")
+    main.cli("retention", "set", topic, "--retention", "7d")
     main.cli("produce", topic, "before")
     clocks[main.id].set_ahead(30 * DAY_S)
     for restarts in (False, True):
@@ -101,7 +101,7 @@ def test_offsets_get_a_grace_period_after_a_long_stop(shifted: Shifted, topic: s
     node, clock = shifted
     for _ in range(5):
         node.cli("produce", topic, "order")
-    node.cli("retention", "set", topic, "--soft", "1d")
+    node.cli("retention", "set", topic, "--retention-soft", "1d")
     assert commit(coordinator_of(node, group), group, topic, {0: 2}) == [0]
     node.stop()
     clock.set_ahead(8 * DAY_S)

@@ -31,6 +31,16 @@ LEFT_OUT = {"test_released.py", "released_test.go", "guide_test.go"}
 # The first compares internal code with the release's schemas. The second fails if the process pauses for a millisecond.
 # Today's suite has both.
 LEFT_OUT_CASES = ("test_the_generated_code_is_that_of_the_schemas", "test_times_of_messages_with_keys_may_differ")
+# These play a server from before the last release, which today's client does not support.
+OBSOLETE_GO_CASES = {
+    "TestADeadLetterIsNotRepeatedToAnOlderServer",
+    "TestARetryChecksTheAbilityOfItsNewConnection",
+    "TestAnOlderServerNeverReceivesACondition",
+    "TestAnOlderServerNeverReceivesOutputs",
+    "TestControlsAreNotSentToAnOlderServer",
+    "TestDeadLetterFallsBackOnAnOlderServer",
+    "TestWorkRequiresAServerThatKnowsWorkers",
+}
 
 
 def uses_any(statement: ast.stmt, names: set[str]) -> bool:
@@ -112,7 +122,7 @@ def select_go(released: Path, runs_all: bool) -> list[str]:
     if not runs_all:
         files = changed_go_files(files, released.parents[1], ROOT)
     cases = re.compile(r"^func (?!TestMain\()((?:Test|Fuzz|Example)\w*)\(", re.MULTILINE)
-    return [name for file in files for name in cases.findall(file.read_text())]
+    return [name for file in files for name in cases.findall(file.read_text()) if name not in OBSOLETE_GO_CASES]
 
 
 def prepare_go(released: Path, client: Path) -> None:

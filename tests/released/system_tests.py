@@ -62,6 +62,9 @@ def main() -> int:
         # Those clients are installed for today's Python.
         runner = checkout / "tests/kafka/run"
         runner.write_text(runner.read_text().replace("/usr/bin/python3", sys.executable))
+        # This helper offers only protocol version 1, unlike the clients of the release.
+        worker = checkout / "tests/kafka/support/raw_worker.py"
+        worker.write_text(worker.read_text().replace('_call("Hello")', '_call("Hello", max_version=3)'))
         (checkout / "tests/system/corrected_results.py").write_text(EXPECT_FAILURES.format(corrected=corrected_results()))
         shutil.copy(ROOT / "tests/python/early_failures.py", checkout / "tests/system")
         environment = {**os.environ, "ANDYX_BUILD_DIR": str((ROOT / os.environ.get("ANDYX_BUILD_DIR", "build")).resolve())}

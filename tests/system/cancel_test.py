@@ -66,7 +66,7 @@ def test_a_cancelled_message_does_not_hold_back_soft_retention(start_node: Calla
     node.cli("subscription", "create", "t", "idle")
     for _ in range(3):
         send_delayed(node, "t", 1)
-    node.cli("retention", "set", "t", "--soft", "1ms", "--yes")
+    node.cli("retention", "set", "t", "--retention-soft", "1ms", "--yes")
     cancel(node, "t", [0, 2])
     wait_for(lambda: node.partitions("t")[0]["start_offset"] == 1, "the deletion up to the pending message")
     node.kill()

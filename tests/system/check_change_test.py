@@ -105,7 +105,7 @@ def test_only_adjacent_stages_are_permitted(start_cluster, stages: list[Options]
 
 def test_the_released_version_is_checked_too(new_cluster, stages: list[Options], tmp_path: Path) -> None:
     cluster: Cluster = new_cluster(*stages[3])
-    program = released_program("79562cb5", "andyx-server", tmp_path)
+    program = released_program("andyx-server", tmp_path)
     for node in cluster:
         node.program = program
     cluster.start()

@@ -12,10 +12,8 @@ import pytest
 from harness.process import ENVIRONMENT
 
 from default_retention_test import question
-from support import packages
 from support.nodes import Node
 from support.packages import CLI
-from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
 
 HOUR_MS = 3_600_000
@@ -218,24 +216,3 @@ def test_a_shorter_maximum_age_does_not_wait_for_the_check_of_the_longer_one(nod
     node.cli("subscription", "alter", topic, "s", "--max-age", "1s")
     node.cli("produce", topic, "second")
     wait_for(lambda: node.cli_json(*describe)["partitions"][0]["ttl_expired"] == 2, "the expiry", PATIENCE_S / 2)
-
-
-def test_an_older_server_is_not_sent_what_it_would_ignore(servers: Servers, tmp_path: Path) -> None:
-    node = servers.new_node()
-    node.program = packages.released_program("92ecf9c", "andyx-server", tmp_path)
-    node.start()
-    node.create_topic("t")
-    node.cli("subscription", "create", "t", "s", "--max-rate", "0", "--max-age", "0")
-    for line in (
-        "subscription pause t s",
-        "subscription resume t s",
-        "subscription alter t s --max-rate 1",
-        "subscription alter t s --max-age 1h",
-        "subscription create t other --dead-letter-expired",
-        "topic cancel t 0:0",
-        "produce t a --ttl 1h",
-    ):
-        assert "unsupported_version" in node.try_cli(*line.split()).stderr, line
-    result = node.try_cli("apply", "-", stdin="[topic.new]\n[topic.new.subscription.s]\nmax-rate = 1\n")
-    assert result.stderr.startswith("stdin:3: ")
-    assert node.cli("topic", "list", "--names") == "t\n"

@@ -34,7 +34,7 @@ class Shell:
 def shell(node: Node, tmp_path: Path) -> Shell:
     """A shell whose current profile, `dev`, connects to the shared node."""
     created = Shell(tmp_path)
-    created.ok(f"profile add dev --server {node.native}")
+    created.ok(f"profile create dev --server {node.native}")
     created.ok("profile use dev")
     return created
 
@@ -46,7 +46,7 @@ def secured(module_servers: Servers) -> Node:
 
 def test_the_current_profile_applies_only_if_no_server_is_specified(shell: Shell, node: Node, secured: Node) -> None:
     token = secured.cli_json("token", "create", "shop", "--produce")
-    shell.ok(f"profile add prod --server {secured.native} --token {token['secret']} --namespace shop/orders/eu")
+    shell.ok(f"profile create prod --server {secured.native} --token {token['secret']} --namespace shop/orders/eu")
     shell.ok("profile use prod")
     assert shell.json("whoami") == {
         "user": token["token"],
@@ -90,7 +90,7 @@ def test_the_current_profile_is_changed_and_cleared(shell: Shell, node: Node) ->
     assert current() == []
     shell.ok("profile use dev")
     shell.ok("profile delete dev")
-    shell.ok(f"profile add dev --server {node.native}")
+    shell.ok(f"profile create dev --server {node.native}")
     assert current() == []
 
 
@@ -105,7 +105,7 @@ def test_short_names_refer_to_the_namespace_in_every_command(shell: Shell, node:
     url = f"andyx://{namespace}/{topic}"
     shell.ok(f"produce {topic}", "outside\n")
     shell.ok(f"subscription create {topic} outside")
-    shell.ok(f"profile add dev --server {node.native} --namespace {namespace}")
+    shell.ok(f"profile create dev --server {node.native} --namespace {namespace}")
     shell.ok(f"produce {topic}", "inside\n")
     assert node.cli("read", url) == "inside\n"
     assert shell.ok(f"consume {topic} -s billing --from 1h -n 1") == "inside\n"
@@ -117,7 +117,7 @@ def test_short_names_refer_to_the_namespace_in_every_command(shell: Shell, node:
     # A listed name must refer to the same topic when it is passed to another command.
     assert shell.ok(f"topic list */*/*/{topic} --names").split() == [f"andyx://default/default/default/{topic}", topic]
     assert [each["topic"] for each in shell.json("subscription list")["subscriptions"]] == [url]
-    for line in (f"topic settings {topic}", f"retention set {topic} --hard 1h30m"):
+    for line in (f"topic settings {topic}", f"retention set {topic} --retention 1h30m"):
         assert shell.json(line)["path"] == f"{namespace}/{topic}"
     token = shell.json(f"token create {topic} --consume")
     assert token["grants"][0]["place"] == f"{namespace}/{topic}"
@@ -128,9 +128,9 @@ def test_short_names_refer_to_the_namespace_in_every_command(shell: Shell, node:
 
 def test_a_name_in_a_namespace_never_reaches_a_whole_tenant_or_the_cluster(shell: Shell, topic: str) -> None:
     shell.ok(f"topic create {topic}/orders/eu/{topic}")
-    for line in (f"retention set {topic} --hard 30d", f"token create {topic} --admin", "retention set * --hard 30d"):
+    for line in (f"retention set {topic} --retention 30d", f"token create {topic} --admin", "retention set * --retention 30d"):
         assert shell.run(f"{line} -N {topic}/orders/eu").returncode == 1
-    assert shell.json(f"retention show {topic}/orders/eu/{topic}")["retention"] is None
+    assert shell.json(f"retention describe {topic}/orders/eu/{topic}")["retention"] is None
 
 
 def test_the_namespace_of_a_user_applies_only_on_request(shell: Shell, secured: Node) -> None:
@@ -149,8 +149,8 @@ def test_the_namespace_of_a_user_applies_only_on_request(shell: Shell, secured: 
 
 
 def test_replacing_a_profile_reports_the_options_that_it_loses(shell: Shell) -> None:
-    assert shell.run("profile add dev --user ann").stderr.endswith("no longer has these options: --server\n")
-    assert shell.run("profile add dev --user bob").stderr == ""
+    assert shell.run("profile create dev --user ann").stderr.endswith("no longer has these options: --server\n")
+    assert shell.run("profile create dev --user bob").stderr == ""
 
 
 def test_the_first_administrator_is_pointed_to_the_admin_socket(shell: Shell, secured: Node) -> None:
@@ -168,7 +168,7 @@ def test_a_topic_is_created_with_its_settings_and_retention(shell: Shell, topic:
     assert "it has 1 partition, dedup-window-ms is 90000, its retention differs" in again.stderr
     settings = {each["key"]: each["value"] for each in shell.json(f"topic settings {topic}")["settings"]}
     assert (settings["dedup-window-ms"], settings["max-message-bytes"]) == ("90000", "1024")
-    retention = shell.json(f"retention show {topic}")["retention"]
+    retention = shell.json(f"retention describe {topic}")["retention"]
     assert retention == {"soft_ms": 3_600_000, "hard_ms": 604_800_000, "size_bytes": 1_000_000_000}
 
 

@@ -55,7 +55,7 @@ def test_a_deleted_version_does_not_hide_the_others(node: Node, topic: str) -> N
     for kind in ("int", "long"):
         Registry(node).register(topic, record(total=kind))
     assert (versions(), listed()) == ([(1, False), (2, False)], [("2", "no")])
-    assert "filter" not in notes(node, "schema", "delete", topic, "--version", "2")
+    assert "filter" not in notes(node, "schema", "delete", topic, "--schema-version", "2")
     assert (versions(), versions("--deleted")) == ([(1, False)], [(1, False), (2, True)])
     assert listed() == [("1", "no"), ("2", "yes")]
     assert [each["version"] for each in node.cli_json("schema", "list", topic, "--deleted")["subjects"]] == [2]

@@ -53,9 +53,9 @@ def test_users_and_tokens_are_described_as_they_are_listed(node: Node, topic: st
     assert "unknown_identity" in node.try_cli("token", "describe", key).stderr
 
 
-def test_version_selects_the_version_of_a_schema(node: Node, topic: str) -> None:
+def test_schema_version_selects_the_version_of_a_schema(node: Node, topic: str) -> None:
     for schema in ('"int"', '"long"'):
         node.cli("schema", "create", topic, "--type", "avro", "-f", "-", stdin=schema)
-    assert node.cli_json("schema", "describe", topic, "--version", "1")["version"] == 1
-    assert node.cli_json("schema", "delete", topic, "--version", "1")["versions"] == [1]
+    assert node.cli_json("schema", "describe", topic, "--schema-version", "1")["version"] == 1
+    assert node.cli_json("schema", "delete", topic, "--schema-version", "1")["versions"] == [1]
     assert node.cli_json("schema", "describe", topic)["version"] == 2

@@ -61,7 +61,7 @@ def delete(cluster: Cluster, topic: str) -> None:
     """Deletes the markers in the way that the topic is named after."""
     node = cluster[1]
     if topic == "expired":
-        node.cli("retention", "set", topic, "--hard", "1s")
+        node.cli("retention", "set", topic, "--retention", "1s")
         wait_for(lambda: node.partitions(topic)[0]["start_offset"] >= len(KEPT), "retention")
     elif topic == "compacted":
         send(cluster, topic, b"anonymous")

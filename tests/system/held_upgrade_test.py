@@ -1,10 +1,10 @@
-"""With --hold-upgrade, an earlier release can take back the disks and the backups that this version has written."""
+"""With --hold-upgrade, the last release can take back the disks and the backups that this version has written."""
 
 import contextlib
 import json
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import confluent_kafka as kafka
 import pytest
@@ -13,7 +13,7 @@ from harness.cluster import LONG_FAILURE_TIMEOUT
 from key_integrity_test import discard_index
 from lost_return_test import flip, lost, restart_flipped, wait_until_lost
 from support.backups import Store, back_up, evict, fill, read
-from support.key_commands import INDEXED, get
+from support.key_commands import get
 from support.nodes import Cluster, Node, run_program
 from support.packages import SERVER, released_program
 from support.problems import await_problem
@@ -21,27 +21,15 @@ from support.servers import Servers
 from support.share import configure_group
 from support.waiting import PATIENCE_S, wait_for
 
-RELEASED_LEVELS = {"4c318a91": 3, "79562cb5": 4}
-CURRENT_LEVEL, HOLD = 5, "--hold-upgrade"
+RELEASED_LEVEL, CURRENT_LEVEL, HOLD = 5, 6, "--hold-upgrade"
 NUMBERS = [str(number) for number in range(200)]
 FILLER = [number.ljust(1_000, "x") for number in NUMBERS]
 SCHEMA = {"type": "record", "name": "Order", "fields": [{"name": "total", "type": "int"}]}
 
 
-class Release(NamedTuple):
-    server: Path
-    level: int
-
-
-@pytest.fixture(scope="module", params=RELEASED_LEVELS)
-def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Release:
-    server = released_program(request.param, "andyx-server", tmp_path_factory.mktemp("released"))
-    return Release(server, RELEASED_LEVELS[request.param])
-
-
-@pytest.fixture
-def released(release: Release) -> Path:
-    return release.server
+@pytest.fixture(scope="module")
+def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return released_program("andyx-server", tmp_path_factory.mktemp("released"))
 
 
 def install(node: Node, program: Path) -> None:
@@ -155,9 +143,9 @@ def check_everything(node: Node, configuration: str) -> None:
 
 @pytest.mark.failover
 def test_a_held_cluster_and_its_backup_return_to_the_last_release(
-    new_cluster: Callable[..., Cluster], servers: Servers, release: Release, tmp_path: Path
+    new_cluster: Callable[..., Cluster], servers: Servers, released: Path, tmp_path: Path
 ) -> None:
-    released, store = release.server, Store(tmp_path)
+    store = Store(tmp_path)
     cluster = new_cluster(*store.options, "--chunk-bytes", "64KiB", "--cores", "1", *LONG_FAILURE_TIMEOUT)
 
     def replace(node: Node, program: Path, end: Callable[[Node], None] = Node.stop) -> None:
@@ -172,15 +160,15 @@ def test_a_held_cluster_and_its_backup_return_to_the_last_release(
     write_with_the_release(cluster[1])
     finish = ("cluster", "upgrade", "finish")
     for node in cluster:
-        if node.id == 1 and release.level >= 4:  # This release knows the command, and no upgrade has started yet.
-            assert cluster[1].cli_json(*finish)["feature_level"] == release.level
+        if node.id == 1:  # No upgrade has started yet.
+            assert cluster[1].cli_json(*finish)["feature_level"] == RELEASED_LEVEL
         else:
             wait_for(lambda: "unsupported_version" in cluster[1].try_cli(*finish).stderr, "a rejection")
         replace(node, SERVER)
 
     write_with_this_version(cluster[1], tmp_path / "order.avsc")
     configuration, backup = cluster[1].cli("export"), back_up(cluster[1])
-    assert level_of(cluster[1]) == (release.level, True)
+    assert level_of(cluster[1]) == (RELEASED_LEVEL, True)
     wait_for(lambda: cluster[1].try_cli("cluster", "status", "--check").returncode == 0, "a healthy cluster")
 
     restored = servers.new_node(*store.options)
@@ -200,31 +188,32 @@ def test_a_held_cluster_and_its_backup_return_to_the_last_release(
         replace(node, SERVER)
     follower = cluster[cluster[1].cli_json("cluster", "status")["controller"] % 3 + 1]
     finished = follower.cli_json(*finish)
-    assert finished["previous_feature_level"] == release.level
+    assert finished["previous_feature_level"] == RELEASED_LEVEL
     wait_for(lambda: level_of(follower) == (CURRENT_LEVEL, False), "the new level")
     assert follower.cli("key", "get", "config", "deleted").strip() == "again"
 
+    wait_for(lambda: (follower.data / "FORMAT").read_text().startswith("andyx storage format 9\n"), "the new format")
+    follower.stop()
+    refused = run_program(released, "--data-dir", follower.data, "--node-id", str(follower.id), "--listen", follower.native)
+    assert (refused.returncode != 0, "data_dir_version" in refused.stderr) == (True, True), refused
 
-def test_a_single_node_is_held_unless_it_is_new(servers: Servers, release: Release) -> None:
-    assert level_of(servers.start_node(HOLD)) == (CURRENT_LEVEL, False)
+
+def test_a_single_node_is_held_unless_it_is_new(servers: Servers, released: Path) -> None:
+    new = servers.start_node(HOLD)
+    wait_for(lambda: level_of(new) == (CURRENT_LEVEL, False), "the level of a new cluster")
 
     node = servers.new_node()
-    for program in (release.server, SERVER):
+    for program in (released, SERVER):
         node.kill()
         install(node, program)
         node.start()
     assert "the upgrade is held" in node.cli("cluster", "status")
     mute = ("problems", "mute", "node_offline", "--for", "1m")
     order_keys = ("group", "alter", "workers", "--set", "share.key.ordered=true")
-    assert level_of(node) == (release.level, True)
-    if release.level < 4:
-        assert "unsupported_version" in node.try_cli(*mute).stderr
-        assert "unsupported_version" in node.try_cli(*order_keys).stderr
-        assert configure_group(node, "workers", release_backoff_mode="fixed") == kafka.KafkaError.INVALID_CONFIG
-    else:
-        node.cli(*mute)
-        node.cli(*order_keys)
-        assert configure_group(node, "workers", release_backoff_mode="fixed") == 0
+    assert level_of(node) == (RELEASED_LEVEL, True)
+    node.cli(*mute)
+    node.cli(*order_keys)
+    assert configure_group(node, "workers", release_backoff_mode="fixed") == 0
     node.cli("cluster", "upgrade", "finish")
     node.cli(*mute)
     assert node.http("POST", "/api/v3/clusters/upgrade/finish")["feature_level"] == CURRENT_LEVEL
@@ -251,49 +240,28 @@ def test_the_last_release_reads_a_log_with_lost_and_returned_messages(servers: S
         node.cli("cluster", "erase")
 
 
-@pytest.fixture
-def node_of_0_5_0(servers: Servers, tmp_path: Path) -> Node:
-    node = servers.new_node()
-    install(node, released_program("4c318a91", "andyx-server", tmp_path))
+def test_a_loss_that_0_5_0_has_found_can_be_accepted(servers: Servers) -> None:
+    node = servers.stored_node("4c318a91", "extra", "lost-value")
     node.start()
-    node.create_topic("t", 1, *INDEXED)
-    return node
-
-
-def test_intact_keys_work_until_a_loss_can_be_accepted(node_of_0_5_0: Node) -> None:
-    node = node_of_0_5_0
-    for key, value in ("intact", "value"), ("other", "doomed-value"), ("other", "later"):
-        node.cli("key", "put", "t", key, value)
-    restart_flipped(node, "doomed-")
-    wait_until_lost(node, 1)
-    install(node, SERVER)
-    node.restart()
-    assert get(node, "t", "intact") == "value"
-    node.cli("cluster", "upgrade", "finish")
     await_problem(node, "messages_lost")
     node.cli("problems", "accept", "messages_lost")
     assert get(node, "t", "intact") == "value"
 
 
-def test_a_key_that_has_only_a_redriven_message_survives_every_rebuild(node_of_0_5_0: Node) -> None:
-    node = node_of_0_5_0
-
-    def redrive(subscription: str) -> None:
-        consume(node, "t", subscription, 1, "--from", "earliest", "--answer", "dead")
-        wait_for(lambda: subscription in node.try_cli("dead", "list", "t").stdout, "the dead letter")
-        node.cli("dead", "redrive", "t")
-
-    node.cli("key", "put", "t", "alice", "100")
-    redrive("mailer")
-    node.cli("topic", "purge", "t", "--before", "offset:1", "--yes")
+@pytest.mark.parametrize("is_forked", [False, True], ids=["same-cluster", "fork"])
+def test_a_key_that_has_only_a_redriven_message_survives_every_rebuild(servers: Servers, is_forked: bool) -> None:
+    """In 0.5.0, a redriven message set the value of its key. Only messages that are redriven after the upgrade do not."""
+    node = servers.stored_node("4c318a91", "extra", "redriven-key")
+    if is_forked:
+        forked = run_program(SERVER, "metadata", "fork", "--data-dir", node.data)
+        assert forked.returncode == 0, forked.stderr
+    node.start()
     assert get(node, "t", "alice") == "100"
-    install(node, SERVER)
-    node.restart()
-    assert get(node, "t", "alice") == "100"
-    node.cli("cluster", "upgrade", "finish")
     node.cli("key", "put", "t", "bob", "old")
     node.cli("key", "put", "t", "bob", "new")
     node.cli("subscription", "create", "t", "printer", "--from", "offset:2")
-    redrive("printer")
+    consume(node, "t", "printer", 1, "--answer", "dead")
+    wait_for(lambda: "printer" in node.try_cli("dead", "list", "t").stdout, "the dead letter")
+    node.cli("dead", "redrive", "t")
     discard_index(node)
     assert (get(node, "t", "alice"), get(node, "t", "bob")) == ("100", "new")

@@ -129,7 +129,8 @@ def test_a_loss_through_retention_survives_a_restart_until_it_is_accepted(server
     loss = await_problem(node, RETENTION_LOSS, topic="andyx://default/default/default/payments")
     assert " 1 unacknowledged" in loss["summary"]
     assert "ledger" in loss["summary"]
-    assert [problem_gauge(node, code) for code in (RETENTION_LOSS, "node_note")] == [1, 1]
+    assert problem_gauge(node, RETENTION_LOSS) == 1
+    assert "alias=" not in node.http("GET", "/metrics")
     node.stop()
     node.start()
     await_problem(node, RETENTION_LOSS, id=loss["id"], summary=loss["summary"])

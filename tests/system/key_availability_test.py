@@ -53,7 +53,7 @@ def test_a_lock_expires_behind_an_open_transaction_and_does_not_return(start_nod
     open_transaction(node, "other")
     node.cli("key", "put", "t", "lock", "a", "--if-absent")
     wait_for(lambda: get(node, "t", "lock") is None, "the expiry")
-    node.cli("retention", "set", "t", "--hard", "1d")
+    node.cli("retention", "set", "t", "--retention", "1d")
     node.kill()
     node.start()
     assert node.partitions("t")[0]["start_offset"] == 0

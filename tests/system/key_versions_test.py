@@ -95,7 +95,7 @@ def test_the_skipped_offsets_are_not_counted_as_messages(start_node: StartNode, 
         assert node.partitions("locks")[0]["skipped_offsets"] == token + 1 - messages > 1000
         assert node.cli_json("subscription", "describe", "locks", "audit")["partitions"][0]["lag_messages"] == messages
         assert f'andyx_topic_stored_messages{{topic="default/default/default/locks"}} {messages}\n' in node.http("GET", "/metrics")
-    node.cli("retention", "set", "locks", "--hard", "1s", "--yes")
+    node.cli("retention", "set", "locks", "--retention", "1s", "--yes")
     wait_for(lambda: node.partitions("locks")[0]["start_offset"] > token, "the expiry")
     assert node.cli_json("subscription", "describe", "locks", "audit")["partitions"][0]["expired"] == 3
 

@@ -1,4 +1,4 @@
-"""The problems of nodes: who sees their details, and how they work with the notes of 0.6.0."""
+"""The problems of nodes: who sees their details, and how they work during an upgrade."""
 
 import json
 import shutil
@@ -25,7 +25,7 @@ VOLATILE = ("note", "version", "bytes_in", "bytes_out", "in_rate", "out_rate", "
 
 @pytest.fixture(scope="module")
 def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return released_program("79562cb5", "andyx-server", tmp_path_factory.mktemp("released"))
+    return released_program("andyx-server", tmp_path_factory.mktemp("released"))
 
 
 def stable_fields(status: Any) -> list[Any]:
@@ -157,29 +157,26 @@ def test_what_a_restore_has_kept_is_listed_until_it_is_deleted(start_node: Calla
     await_cleared(node, "logs_kept", "metadata_kept")
 
 
-def test_the_mutes_of_notes_survive_an_upgrade(servers: Servers, released: Path, tmp_path: Path) -> None:
+def test_only_mutes_of_specific_codes_apply_after_an_upgrade(servers: Servers, released: Path, tmp_path: Path) -> None:
     disk = tmp_path / "disk"
     disk.mkdir()
     node = servers.new_node("--disks", disk, "--drain-disks", disk)
     install(node, released)
     node.start()
     node.cli("cluster", "drain", "1")
-    note = wait_for(lambda: (found := await_problem(node, "node_note"))["summary"].count("drained") == 2 and found, "both notes")
-    node.cli("problems", "mute", note["id"], "--for", "1h")
+    for code in "node_note", "cluster_note", "disk_drained":
+        node.cli("problems", "mute", code, "--for", "1h")
     node.stop()
     install(node, SERVER)
     node.start()
-    for code in "node_drained", "disk_drained":
-        wait_for(lambda code=code: await_problem(node, code)["muted_until"], f"the mute of {code}")
-    await_problem(node, "upgrade_held", muted_until=None)
+    assert await_problem(node, "disk_drained")["muted_until"]
+    for code in "node_drained", "upgrade_held":
+        await_problem(node, code, muted_until=None)
     wait_for(lambda: problem_gauge(node, "upgrade_held") == 1 and problem_gauge(node, "disk_drained") == 0, "the gauges")
-    node.cli("problems", "mute", "cluster_note", "--for", "1h")
-    assert await_problem(node, "upgrade_held")["muted_until"]
+    for code in "node_note", "cluster_note":
+        node.cli("problems", "unmute", code)
+        assert "bad_argument" in node.try_cli("problems", "mute", code, "--for", "1h").stderr
 
-    node.cli("problems", "unmute", note["id"])
-    await_problem(node, "node_drained", muted_until=None)
-    node.cli("problems", "mute", note["id"], "--for", "1h")
-    assert await_problem(node, "node_drained")["muted_until"]
     node.cli("cluster", "drain", "1", "--off")
     node.cli("cluster", "upgrade", "finish")
     await_cleared(node, "node_drained", "upgrade_held")
@@ -202,9 +199,9 @@ def test_a_failed_disk_is_listed_in_a_mixed_cluster(new_cluster: Callable[..., C
     cluster.start()
     shutil.rmtree(disk, ignore_errors=True)  # The node may be creating a file.
     for node in cluster:
-        wait_for(lambda node=node: str(disk) in await_problem(node, "node_note", nodes=[2])["summary"], "the note about the disk")
-    await_problem(upgraded, "cluster_note" if old_id == 1 else "upgrade_incomplete")
-    if old_id == 2:
+        wait_for(lambda node=node: str(disk) in await_problem(node, "disk_failed", nodes=[2])["summary"], "the failed disk")
+    if old_id == 2:  # The released controller knows no higher level.
+        await_problem(upgraded, "upgrade_incomplete")
         cluster[2].stop()
         install(cluster[2], SERVER)
         cluster[2].start()

@@ -16,7 +16,6 @@ from harness.seeds import seed
 from support.aging import metrics
 from support.backups import SHORT_RETENTION, SMALL_CHUNKS, TIERED, Store, back_up, evict, fill, read, restore
 from support.nodes import Cluster, Node
-from support.packages import released_program
 from support.problems import await_cleared
 from support.served_store import ServedStore, s3_error
 from support.servers import Servers
@@ -195,33 +194,6 @@ def test_a_pass_reads_a_chunk_once_for_all_backups(start_node: Callable[..., Nod
         node.stop()
 
 
-@pytest.mark.failover
-def test_a_chunk_is_not_given_up_during_an_upgrade(new_cluster: Callable[..., Cluster], store: Store, tmp_path: Path) -> None:
-    cluster = new_cluster(*store.options, *SMALL_CHUNKS, size=2)
-    controller, broker = cluster[1], cluster[2]
-    broker.options += ["--roles", "broker"]
-    current = controller.program
-    controller.program = broker.program = released_program("92ecf9c", "andyx-server", tmp_path)
-    cluster.start()
-    wait_for(lambda: controller.cli_json("cluster", "status")["feature_level"] == 2, "the feature level")
-    cluster.create_topic("t", 1, "--set", "tiering=true")
-    fill(cluster.main_of("t"), "t", 14)
-    back_up(controller)
-    controller.stop()
-    chunk = store.objects("chunks")[0]
-    content = chunk.read_bytes()
-    chunk.unlink()
-    controller.program = current
-    controller.start()
-    wait_for(lambda: "cannot rebuild chunks" in controller.log() or "cannot be uploaded again" in controller.log(), "the repair")
-    assert "cannot be uploaded again" not in controller.log()
-    broker.stop()
-    broker.program = current
-    broker.start()
-    wait_for(lambda: controller.try_cli("backup", "create").returncode == 0, "a consistent backup")
-    assert has_content(chunk, content)
-
-
 def test_a_log_that_has_changed_is_uploaded_again(start_node: Callable[..., Node], store: Store) -> None:
     node = start_node(*store.options, *SMALL_CHUNKS, *VERIFY_OFTEN)
     node.create_topic("t")
@@ -280,7 +252,6 @@ def test_a_lost_tiered_chunk_is_reported_everywhere(start_node: Callable[..., No
     overview = [each["code"] for each in node.http("GET", "/api/v3/activities/problems")["problems"]]
     for code, note in ("object_damaged", "damaged objects"), ("reader_stuck", "cannot read tiered messages"):
         assert (note in notes, code in overview, metrics(node, "andyx_backup_problem", code)) == (True, True, [1])
-    assert "cluster_note" not in overview
 
     # The other messages can still be restored, and the next controller knows of the damage.
     assert chunk.name in node.try_cli("backup", "create").stderr
@@ -395,7 +366,6 @@ def test_a_requested_verification_works_over_http(servers: Servers, store: Store
 def test_a_requested_verification_outlasts_the_controller(start_cluster: Callable[..., Cluster], store: Store) -> None:
     with ServedStore(store) as s3, ThreadPoolExecutor() as pool:
         cluster = start_cluster(*s3.options, *SMALL_CHUNKS)
-        wait_for(lambda: all(node.cli_json("cluster", "status")["feature_level"] >= 4 for node in cluster), "the feature level")
         cluster.create_topic("t", 1, "--replication-factor", "3")
         controller = cluster[cluster[1].cli_json("cluster", "status")["controller"]]
         other = cluster.elect("t", next(node for node in cluster if node is not controller))
@@ -419,17 +389,3 @@ def test_a_requested_verification_outlasts_the_controller(start_cluster: Callabl
         controller.kill()
         released.set()
         assert (waiting.result()[0], has_content(chunk, content)) == (0, True)
-
-
-def test_a_requested_verification_is_rejected_during_an_upgrade(new_cluster: Callable[..., Cluster], store: Store, tmp_path: Path) -> None:
-    cluster = new_cluster(*store.options, "--backup-interval-ms", "1h", size=2)
-    cluster[1].program = released_program("4c318a91", "andyx-server", tmp_path)
-    cluster[2].options += ["--roles", "broker"]
-    cluster.start()
-    wait_for(lambda: all(node.cli_json("cluster", "status")["feature_level"] == 3 for node in cluster), "the feature level")
-    backup = back_up(cluster[2])
-    for node in cluster:
-        result = node.try_cli("backup", "verify")
-        assert (result.returncode != 0, "unsupported_version" in result.stderr) == (True, True)
-        assert node.http_error("POST", "/api/v3/clusters/backups", {"verify": True}).status >= 400
-    assert int(back_up(cluster[2])) == int(backup) + 1

@@ -14,7 +14,6 @@ import pytest
 from support.aging import metrics
 from support.backups import Store, back_up, restore
 from support.nodes import Cluster, Node
-from support.packages import released_program
 from support.waiting import PATIENCE_S, wait_for
 
 
@@ -121,7 +120,6 @@ def test_a_pause_is_audited_and_survives_an_alteration_a_crash_and_a_restore(
 def test_a_pause_waits_until_a_hung_main_is_replaced(start_cluster: Callable[..., Cluster], topic: str) -> None:
     cluster = start_cluster("--failure-timeout-ms", "5000")
     cluster.create_topic(topic, 3)
-    wait_for(lambda: cluster[1].cli_json("cluster", "status")["feature_level"] >= 3, "the feature level")
     cluster[1].cli("subscription", "create", topic, "s")
     cluster[1].cli("produce", topic, stdin="m\n" * 9)
     controller = cluster[cluster[1].cli_json("cluster", "status")["controller"]]
@@ -139,16 +137,3 @@ def test_a_pause_waits_until_a_hung_main_is_replaced(start_cluster: Callable[...
     assert_nothing_is_delivered(controller, topic)
     controller.cli("subscription", "resume", topic, "s")
     assert controller.cli("consume", topic, "-s", "s", "-n", "9") == "m\n" * 9
-
-
-def test_a_cluster_with_an_older_node_rejects_a_pause_and_a_rate_limit(
-    new_cluster: Callable[..., Cluster], topic: str, tmp_path: Path
-) -> None:
-    cluster = new_cluster(size=2)
-    cluster[1].program = released_program("92ecf9c", "andyx-server", tmp_path)
-    cluster.start()
-    cluster.create_topic(topic)
-    cluster[2].cli("subscription", "create", topic, "s")
-    for words in (["pause"], ["alter", "--max-rate", "5"]):
-        assert "feature level" in cluster[2].try_cli("subscription", *words, topic, "s").stderr
-    assert not described(cluster[2], topic)["paused"]

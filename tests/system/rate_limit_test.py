@@ -74,7 +74,6 @@ def test_redeliveries_count_and_filtered_messages_do_not(node: Node, topic: str)
 
 def create_backlog(cluster: Cluster, topic: str, rate: int, per_partition: int) -> None:
     cluster.create_topic(topic, 3)
-    wait_for(lambda: cluster[1].cli_json("cluster", "status")["feature_level"] >= 3, "the feature level")
     cluster[1].cli("subscription", "create", topic, "s", "--type", "shared", "--mode", "nonresilient", "--max-rate", str(rate))
     for partition in range(3):
         cluster[1].cli("produce", topic, "--partition", str(partition), stdin=numbers(per_partition))

@@ -87,13 +87,13 @@ def test_retention_is_suspended_but_a_purge_works(node: Node, topic: str) -> Non
     set_read_only(node, frozen)
     assert not asks_first(node, "topic", "settings", frozen, "--set", "read-only=false")  # it has no retention
     set_read_only(node, frozen)
-    node.cli("retention", "set", f"andyx://{topic}", "--hard", "1s", "--yes")
+    node.cli("retention", "set", f"andyx://{topic}", "--retention", "1s", "--yes")
     node.cli("produce", control, "later")
     wait_for(lambda: node.partitions(control)[0]["start_offset"] == 1, "the retention of a later message")
     assert read(node, frozen) == ["a", "b"]
-    shown = node.cli_json("retention", "show", frozen)
+    shown = node.cli_json("retention", "describe", frozen)
     assert (shown["retention_suspended"], shown["retention_suspended_by"]) == (True, "read-only")
-    assert f"read-only is true on {frozen}" in node.cli("retention", "show", frozen)
+    assert f"read-only is true on {frozen}" in node.cli("retention", "describe", frozen)
 
     node.cli("topic", "purge", frozen, "--before", "offset:1", "--yes")
     node.cli("topic", "alter", frozen, "--partitions", "2")

@@ -341,7 +341,6 @@ def test_an_unreadable_object_costs_a_restored_topic_only_its_own_messages(start
     with ServedStore(store) as s3:
         cluster = start_cluster(*s3.options, *SMALL_CHUNKS, "--backup-interval-ms", "1h")
         node = cluster[1]
-        wait_for(lambda: all(each.cli_json("cluster", "status")["feature_level"] >= 4 for each in cluster), "the feature level")
         cluster.create_topic("t", 1, "--replication-factor", "3", "--set", "dedup-window-ms=10m")
         values = fill(cluster.main_of("t"), "t", 14)
         back_up(node)
@@ -373,7 +372,6 @@ def test_the_replicas_of_a_large_topic_do_not_wait_for_an_unreadable_object(star
     store = Store(tmp_path)
     with ServedStore(store) as s3:
         node = start_node(*s3.options, "--backup-interval-ms", "1h")
-        wait_for(lambda: node.cli_json("cluster", "status")["feature_level"] >= 4, "the feature level")
         node.create_topic("t", 1, "--set", "dedup-window-ms=10m")
         values = fill(node, "t", 1)
         large = record_batch([bytes(900_000)])

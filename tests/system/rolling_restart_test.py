@@ -78,7 +78,7 @@ def test_an_older_controller_gives_no_mains_to_a_node_that_lacks_the_metadata(
     cluster = new_cluster(size=4)
     first, _, upgraded, broker = cluster
     broker.options += ["--roles", "broker"]
-    released = released_program("79562cb5", "andyx-server", tmp_path)
+    released = released_program("andyx-server", tmp_path)
     for node in cluster:
         node.program = released
     cluster.start()

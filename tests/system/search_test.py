@@ -157,9 +157,9 @@ def test_http_and_the_cli_select_the_same_time_range(node: Node, topic: str) -> 
     assert numbers(found(node, topic, since=since, until=until, order="oldest")) == list(range(10, 20))
     assert len(found(node, topic, since="1h")) == 30
     assert found(node, topic, until="2020-01-01") == []
-    assert read(node, topic, "--since", since, "--until", until) == list(range(10, 20))
+    assert read(node, topic, "--from", since, "--until", until) == list(range(10, 20))
     assert read(node, topic, "--until", until, "--last", "2", "--grep", "Renée", "--follow") == [7, 14]
-    assert node.try_cli("read", topic, "--since", until, "--until", since).returncode != 0
+    assert node.try_cli("read", topic, "--from", until, "--until", since).returncode != 0
 
 
 def test_invalid_searches_are_rejected(node: Node, topic: str) -> None:

@@ -20,7 +20,7 @@ from harness.ports import HOST
 
 from support.faulty_disk import Call, FaultyDisk
 from support.nodes import Cluster, Node, basic_auth, run_program
-from support.packages import SERVER, released_program
+from support.packages import SERVER
 from support.problems import PROBLEMS, await_problem, logged_levels, with_code
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
@@ -305,27 +305,3 @@ def test_a_secret_from_a_pipe_is_read_once(tmp_path: Path) -> None:
     """
     assert run_program("bash", "-c", script, SERVER, OLD, tmp_path / "log").returncode == 0
     assert UNUSABLE not in (tmp_path / "log").read_text()
-
-
-@pytest.mark.failover
-def test_the_old_secret_lasts_until_a_released_node_has_restarted(new_cluster: NewCluster, tmp_path: Path) -> None:
-    cluster = new_cluster()
-    released = released_program("79562cb5", "andyx-server", tmp_path)
-    for node in cluster:
-        node.program = released
-    start(cluster)
-    for node in cluster[1], cluster[3]:
-        node.program = SERVER
-        node.options += ["--cluster-secret-grace-ms", "8000"]
-        restart(cluster, node.id)
-    with load(cluster):
-        rotate(cluster[1])
-        rotate(cluster[3])
-        wait_for(lambda: all(logged_levels(cluster[each], KEPT) for each in (1, 3)), "the end of the grace period")
-        restart(cluster, 2)
-        assert not any("authentication failed" in node.log() for node in cluster)
-        put(cluster[2], NEW)
-        restart(cluster, 2)
-        wait_for(lambda: all(EXPIRED in cluster[each].log() for each in (1, 3)), "the expiry")
-        cluster.settle()
-    assert not any(accepts(node, OLD) for node in cluster)

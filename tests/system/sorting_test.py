@@ -63,7 +63,7 @@ def test_a_disk_that_is_added_at_run_time_gets_the_format_for_sorting(
     node, disk = start_node(), tmp_path / "disk"
     disk.mkdir()
     node.cli("cluster", "disk", "add", "1", disk)
-    wait_for(lambda: (disk / "FORMAT").read_text().startswith("andyx storage format 8\n"))
+    wait_for(lambda: (disk / "FORMAT").read_text().startswith("andyx storage format 9\n"))
 
 
 @pytest.fixture

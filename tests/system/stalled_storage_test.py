@@ -60,7 +60,7 @@ def unmounted_store_and_blocked_index(node: Node) -> Iterator[None]:
     node.stop()  # This empties its cache.
     obstacle, unmounted = block_index(node), store.path.rename(node.directory / "unmounted")
     node.start()
-    node.cli("retention", "set", "t", "--hard", "1d")
+    node.cli("retention", "set", "t", "--retention", "1d")
     node.create_topic("indexed", 1, "--set", "key-index=true")
     node.cli("produce", "indexed", "--key", "k", "value")
     yield

@@ -292,7 +292,7 @@ def test_retention_continues_after_empty_responses(start_node: StartNode, store:
     s3.rule = lambda _method, _key: None
     wait_for(lambda: not problem(node), "the end of the problem")
     assert read(node, "t") == values
-    node.cli("retention", "set", "t", "--hard", "1s")
+    node.cli("retention", "set", "t", "--retention", "1s")
     wait_for(lambda: not store.contains(b"expiring"), "the sweep")
 
 

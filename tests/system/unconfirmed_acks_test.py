@@ -78,7 +78,6 @@ def test_a_limit_above_the_usual_window_takes_effect_with_the_default_prefetch(n
 def test_every_node_reports_the_limit_only_while_it_holds_back_a_consumer(cluster: Cluster, topic: str) -> None:
     cluster.create_topic(topic)
     main = cluster.main_of(topic)
-    wait_for(lambda: main.cli_json("cluster", "status")["feature_level"] >= 3, "the feature level")
     other = next(node for node in cluster if node is not main)
     other.http("PUT", path_of(topic), {"max_unconfirmed_acks": 5})
     main.cli("produce", topic, stdin="m\n" * 8)

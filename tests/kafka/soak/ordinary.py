@@ -43,7 +43,7 @@ class Applications:
         for topic, settings in TOPIC_SETTINGS.items():
             cluster.create_topic(topic, PARTITIONS, *(word for setting in settings for word in ("--set", setting)))
             if topic != "prices":
-                self._cli("retention", "set", topic, "--hard", "10d", "--yes")
+                self._cli("retention", "set", topic, "--retention", "10d", "--yes")
         for topic, options in {"invoices": [], "alarms": [], "mails": ["--type", "queue"]}.items():
             self._cli("subscription", "create", topic, "app", "--from", "earliest", *options)
 

@@ -29,7 +29,7 @@ class CheckedTenant:
         self._unread: dict[str, list[str]] = {"billing": [], "audit": []}
         self._audited_day = 0
         cluster.create_topic("orders", ORDER_PARTITIONS)
-        cluster[1].cli("retention", "set", "orders", "--soft", "2d")
+        cluster[1].cli("retention", "set", "orders", "--retention-soft", "2d")
         cluster[1].cli("subscription", "create", "orders", "shipping", "--from", "earliest")
 
     def step(self, day: int) -> None:
@@ -79,7 +79,7 @@ class NoisyTenant:
         self._topics: list[str] = []
         self._nodes: dict[int, Connection] = {}
         cluster.create_topic(f"{NOISY}/clicks", CLICK_PARTITIONS)
-        cluster[1].cli("retention", "set", f"{NOISY}/clicks", "--hard", "30d")
+        cluster[1].cli("retention", "set", f"{NOISY}/clicks", "--retention", "30d")
 
     def step(self, day: int, days: int) -> None:
         self._topics.append(f"{NOISY}/scratch-{day}")

@@ -79,7 +79,7 @@ def java_application(program: str) -> str:
 
 
 def released_client(language: str) -> Path:
-    release = packages.REPOSITORY / "tests/released/9cef01d"
+    release = packages.REPOSITORY / "tests/released" / packages.LAST_RELEASE
     script = release.parent / "build-client"
     try:
         return _cached([script, *release.glob("client.*")], lambda to: [script, language, release.name, to]) / "client"

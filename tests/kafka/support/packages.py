@@ -12,6 +12,7 @@ import pytest
 from harness import process
 
 REPOSITORY, BUILD, SERVER, CLI = process.REPOSITORY, process.BUILD, process.SERVER, process.CLI
+LAST_RELEASE = "718cc256"
 
 
 def missing(what: str, option: str = "--kafka-clients") -> NoReturn:
@@ -45,19 +46,20 @@ def node_modules() -> Path:
     return folder if folder.is_dir() else missing("KafkaJS")
 
 
-def released_cli(release: str, directory: Path) -> Path:
-    return released_program(release, "andyx-cli", directory)
-
-
-def released_program(release: str, name: str, directory: Path) -> Path:
-    """Unpacks a program of a release into `directory`, and returns its path."""
+def released_program(name: str, directory: Path) -> Path:
+    """Unpacks a program of the last release into `directory`, and returns its path."""
     built = subprocess.check_output([REPOSITORY / "tools/support/released-programs", "--path"], text=True).strip()
-    packed, unpacked = Path(built, release, f"{name}.xz"), directory / name
+    packed, unpacked = Path(built, LAST_RELEASE, f"{name}.xz"), directory / name
     if not packed.exists():
-        pytest.skip(f"the programs of {release} are missing; tools/support/released-programs builds them")
+        pytest.skip(f"the programs of {LAST_RELEASE} are missing; tools/support/released-programs builds them")
     unpacked.write_bytes(lzma.decompress(packed.read_bytes()))
     unpacked.chmod(0o755)
     return unpacked
+
+
+def unpack_released(release: str, archive: str, directory: Path) -> None:
+    """Unpacks stored data of a release; see tests/released/README.md."""
+    subprocess.run(["tar", "-xf", REPOSITORY / "tests/released" / release / f"{archive}.tar.xz", "-C", directory], check=True)
 
 
 def engine(name: str) -> Path:

@@ -33,7 +33,7 @@ class RawWorker:
         self.taken_back: list[int] = []
         self.is_paused = False
         try:
-            self._call("Hello")
+            self._call("Hello", max_version=3)
             attached = self._call(
                 "Subscribe", topic=topic, subscription="s", adopt_type=True, adopt_mode=True, session=secrets.randbits(62) + 1
             )

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from support.nodes import Cluster, Node
+from support.packages import unpack_released
 
 # Every node of a fixture that has not ended, with the length of its log when the current test began.
 log_marks: dict[Node, int] = {}
@@ -30,6 +31,13 @@ class Servers:
         if self._is_shared:
             node.protection = "this node is shared with other tests; use start_node"
         self._adopt([node])
+        return node
+
+    def stored_node(self, release: str, archive: str, name: str, *options: str | Path) -> Node:
+        """Returns a node that has not been started, whose data directory is `name` in an archive of a release."""
+        node = self.new_node(*options)
+        unpack_released(release, archive, node.directory)
+        (node.directory / name).rename(node.data)
         return node
 
     def new_cluster(self, *options: str | Path, size: int = 3) -> Cluster:
