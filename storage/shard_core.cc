@@ -279,6 +279,11 @@ void ShardCore::start_threads() {
   // reported as lost.
   for (const auto& [log, source] : std::exchange(corrupt_copies_, {}))
     (void)Restoration(*database_, table_, *writer_).restore(log, {source});
+  // A new or older directory lacks these rows. After a failure, the two threads try again.
+  if (options_.reclaims_space && !health_.disk_full()) {
+    (void)reclaimer_->save_schedule();
+    (void)sorter_->save_start();
+  }
   start_thread("andyx-reclaim", [](ShardCore& core) {
     // To free a file takes milliseconds in the kernel, which loops should not have to wait for.
     // Best effort; of this thread only, on Linux.

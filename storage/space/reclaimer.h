@@ -24,9 +24,10 @@ class Reclaimer {
  public:
   Reclaimer(const ShardParts& parts, const ShardOptions& options);
 
-  void run();   // until stop()
-  void stop();  // any thread
-  void wake();  // any thread: there may be work
+  Status save_schedule() { return eraser_.save_schedule(); }  // before run()
+  void run();                                                 // until stop()
+  void stop();                                                // any thread
+  void wake();                                                // any thread: there may be work
   void wake_without_pause();
   void something_died();  // any thread: batches were deleted
   void log_dropped();     // any thread

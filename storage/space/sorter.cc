@@ -142,8 +142,7 @@ void Sorter::run() {
 }
 
 Result<Sorter::Pause> Sorter::step() {
-  // Without a saved generation, sorting starts with the open one, and never with all history.
-  if (!saved_through_) ANDYX_TRY(finish_plan(true));
+  ANDYX_TRY(save_start());
   const auto is_complete = [this] {
     return plan_.is_full() || surveyed_through_ - done_through_ >= kMaxPlanSpan;
   };

@@ -23,9 +23,13 @@ class Sorter {
 
   void run();  // until stop()
 
+  // Saves where sorting starts if no generation is saved. That is the open one, so nothing that was
+  // stored before format 7 or while sorting was off is rewritten. Call it before run().
+  Status save_start() { return is_enabled_ && !saved_through_ ? finish_plan(true) : Status(); }
+
   // These may be called from any thread.
   void stop();
-  void wake();  // a generation was sealed, or the format has risen
+  void wake();  // a generation was sealed
   std::uint64_t sorted_bytes() const { return sorted_bytes_; }
   std::uint64_t errors() const { return errors_; }
   std::uint32_t unsorted_generations() const;

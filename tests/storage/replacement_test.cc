@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <atomic>
+#include <future>
 #include <random>
 #include <thread>
 #include <vector>
@@ -179,9 +180,14 @@ TEST_CASE("a read during the write of a replacement returns no overlapping batch
   REQUIRE(append(*shard, 1, 4, {.count = 4}) == ErrorCode::kOk);
   REQUIRE(shard->read(1, 0, 20'000).value().size() == 2);
 
-  Result<batch::Runs> batches;
-  disk->at_next_write([&] { batches = shard->read(1, 0, 20'000); });
+  std::future<Result<batch::Runs>> reading;
+  disk->at_next_write([&] {  // The read may wait for the write, so it needs another thread.
+    reading = std::async(std::launch::async, [&] { return shard->read(1, 0, 20'000); });
+    reading.wait_for(std::chrono::milliseconds(200));
+  });
   REQUIRE(replace_range(*shard, 0, 8, 50) == ErrorCode::kOk);
+  REQUIRE(reading.valid());
+  const auto batches = reading.get();
   REQUIRE(batches);
   Offset next = 0;
   for (const SharedBytes& stored : *batches) {
