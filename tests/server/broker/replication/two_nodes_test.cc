@@ -114,7 +114,7 @@ class NativeClient : BlockingSocket {
  public:
   NativeClient() : BlockingSocket(ScriptedCluster::address(1)) {
     request<protocol::Hello>(
-        [](Builder& to) { return protocol::CreateHelloDirect(to, 1, 1, "t"); });
+        [](Builder& to) { return protocol::CreateHelloDirect(to, 3, 3, "t"); });
     REQUIRE(response().body_as_HelloReply() != nullptr);
   }
   template <typename Table>
