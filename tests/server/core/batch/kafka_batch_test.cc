@@ -196,10 +196,10 @@ TEST_CASE("headers that native clients could not read are rejected") {
   };
   CHECK_FALSE(fault_with(std::string(1'024, 'n'), 1'000));
   CHECK_FALSE(fault_with("é€𝄞"));
+  CHECK_FALSE(fault_with(""));
   CHECK(fault_with("n", 1'001) == KafkaFault::kInvalidRecord);
   CHECK(fault_with(std::string(1'025, 'n')) == KafkaFault::kInvalidRecord);
-  for (const char* name :
-       {"", "\x80", "\xC3", "\xC0\x80", "\xED\xA0\x80", "\xF4\x90\x80\x80", "\xFF"})
+  for (const char* name : {"\x80", "\xC3", "\xC0\x80", "\xED\xA0\x80", "\xF4\x90\x80\x80", "\xFF"})
     CHECK(fault_with(name) == KafkaFault::kInvalidRecord);
 }
 

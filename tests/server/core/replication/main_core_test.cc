@@ -10,7 +10,7 @@ TEST_CASE("a new main serves only when its log end at election is committed") {
   CHECK_FALSE(f.core().serving());
   CHECK(f.copy.committed == 0);
   f.fetch(3, 10, 4, 9);
-  CHECK(f.copy.committed == 9);
+  CHECK(f.copy.committed == 0);  // An inherited log is committed as a whole.
   CHECK_FALSE(f.core().serving());
   f.progress(3, 10);
   CHECK(f.core().serving());
