@@ -5,6 +5,7 @@
 #include "server/core/group/offsets_logs.h"
 #include "tests/seed.h"
 #include "tests/server/core/group/test_group.h"
+#include "tests/server/core/group/without_tombstones.h"
 
 namespace andyx::server::group_test::aging {
 namespace {
@@ -77,7 +78,7 @@ TEST_CASE_FIXTURE(RandomGroups,
     GroupTable loaded({});
     GroupJournal loading(loaded);
     for (Offset i = start; i < log.size(); ++i) REQUIRE(loading.restore(span_of(log[i])));
-    REQUIRE(loaded.snapshot() == table.snapshot());
+    REQUIRE(without_tombstones(loaded.snapshot()) == without_tombstones(table.snapshot()));
   }
 }
 

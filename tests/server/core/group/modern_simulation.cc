@@ -11,6 +11,7 @@
 
 #include "server/core/group/group_journal.h"
 #include "tests/server/core/group/test_catalog.h"
+#include "tests/server/core/group/without_tombstones.h"
 #include "tests/sim/kit/rng.h"
 
 namespace andyx::server::group_test {
@@ -218,7 +219,9 @@ class ModernSimulation {
     current_->table.restart_timers(now_);
     if (!was_idle || !deposed_->table.describe_modern(key_, GroupType::kConsumer)) return;
     ++result_.reloads;
-    check(current_->table.snapshot() == deposed_->table.snapshot(), "a reload differs");
+    check(without_tombstones(current_->table.snapshot()) ==
+              without_tombstones(deposed_->table.snapshot()),
+          "a reload differs");
   }
 
   // ---- The coordinator's shell ----

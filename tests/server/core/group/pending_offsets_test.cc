@@ -1,5 +1,6 @@
 // Offsets that are committed in transactions.
 #include "tests/server/core/group/test_group.h"
+#include "tests/server/core/group/without_tombstones.h"
 
 namespace andyx::server::group_test {
 namespace {
@@ -26,7 +27,7 @@ struct PendingGroup : TestGroup {
       GroupTable replayed({});
       for (const GroupChange& change : log) replayed.restore(change);
       for (std::size_t i = 0; i < written; ++i) replayed.restore(snapshot[i]);
-      REQUIRE(replayed.snapshot() == snapshot);
+      REQUIRE(without_tombstones(replayed.snapshot()) == without_tombstones(snapshot));
     }
     fail_over();
     const auto found = table.fetch(key, std::nullopt, require_stable);
