@@ -2,7 +2,7 @@
 rocksdb_tests = []
 if get_option('b_sanitize') != 'thread'
   rocksdb_tests = files('app/applied_metadata_test.cc', 'broker/subscription/due_restart_test.cc', 'app/metadata_start_test.cc',
-                        'app/change_verdict_test.cc')
+                        'app/change_verdict_test.cc', 'app/released_metadata_test.cc')
 endif
 
 server_test_sources = files(
@@ -240,7 +240,9 @@ server_tests = executable('server_tests', server_test_sources, rocksdb_tests, no
 foreach name, sources : node_suites
   test(name, server_tests, args: '--source-file=*/' + ',*/'.join(sources), timeout: 300, suite: ['unit', 'tsan'])
 endforeach
-test('server', server_tests, args: '--source-file-exclude=*tests/objects/*,*/' + ',*/'.join(node_sources),
+test('released-metadata', server_tests, args: '--source-file=*/released_metadata_test.cc',
+  workdir: meson.project_source_root(), timeout: 300, suite: 'integration')
+test('server', server_tests, args: '--source-file-exclude=*tests/objects/*,*/released_metadata_test.cc,*/' + ',*/'.join(node_sources),
   workdir: meson.project_source_root(), timeout: 300, suite: ['unit', 'tsan'])
 
 objects_cases = '--source-file=*tests/objects/*'
