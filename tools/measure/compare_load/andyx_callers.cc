@@ -8,6 +8,7 @@
 #include "frame_generated.h"
 #include "protocol/batch/batch_builder.h"
 #include "protocol/frame/frame_verify.h"
+#include "protocol/frame/protocol_version.h"
 #include "protocol/link/frame_connection.h"
 
 namespace andyx::compare {
@@ -46,8 +47,9 @@ class Caller final : private link::FrameHandler {
     if (!made) return run_.fail(made.error());
     connection_.emplace(std::move(*made), static_cast<FrameHandler&>(*this));
     connection_->send(run_.writer.write(1, [](flatbuffers::FlatBufferBuilder& builder) {
-      return frame::Body{static_cast<std::uint8_t>(protocol::Body::Hello),
-                         protocol::CreateHello(builder).Union()};
+      return frame::Body{
+          static_cast<std::uint8_t>(protocol::Body::Hello),
+          protocol::CreateHello(builder, frame::kProtocolVersion, frame::kProtocolVersion).Union()};
     }));
   }
 
