@@ -1,7 +1,9 @@
 package andyx
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
@@ -287,6 +289,32 @@ func (c *consumerImpl) allStreamsTakeClaims() bool {
 		}
 	}
 	return len(c.streams) > 0
+}
+
+// awaitClaimStreams waits briefly until the streams with claims are open, and gives back all jobs meanwhile. A new main
+// that receives no StreamClose would stall the queue while it waits for this session. It runs outside the loop.
+func (c *consumerImpl) awaitClaimStreams(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	check := func(done func(bool, *Error)) {
+		isMissing := c.buffer.kind == SubscriptionQueue && slices.ContainsFunc(c.assignedPartitions(), c.lacksClaimStream)
+		if isMissing {
+			c.closing = true
+			c.buffer.returnAll()
+		}
+		done(isMissing, nil)
+	}
+	for {
+		if isMissing, _ := await(ctx, c.core, check); !isMissing {
+			return
+		}
+		pause(ctx, reopenMs*time.Millisecond)
+	}
+}
+
+func (c *consumerImpl) lacksClaimStream(partition uint32) bool {
+	s := c.streams[partition]
+	return (s == nil || !s.isOpen) && int(partition) < len(c.buffer.slots) && c.buffer.takesClaims(partition)
 }
 
 // takesClaims reports whether the partition's last stream has accepted the consumer's session.

@@ -412,7 +412,7 @@ func (c *Consumer) FlushAnswers(ctx context.Context) error {
 }
 
 // Close calls FlushAnswers, disconnects from the subscription and returns the error of the flush. Further calls
-// have no effect.
+// have no effect. If a partition of a queue is reconnecting, Close waits up to 1 second for it.
 //
 // A Handler receives no more messages. Close waits for it until the context ends, unless the Handler itself is the
 // caller. If other goroutines are processing messages, wait for them first: answers after Close are dropped, and
@@ -441,6 +441,9 @@ func (c *Consumer) Close(ctx context.Context) error {
 func (c *Consumer) close(ctx context.Context, reason *Error) error {
 	impl := c.impl
 	err := impl.buffer.flushAnswers(ctx)
+	if reason.Code == ErrShuttingDown {
+		impl.awaitClaimStreams(ctx)
+	}
 	_, _ = await(ctx, impl.core, func(done func(struct{}, *Error)) {
 		if !impl.ended {
 			impl.dropStreams()
@@ -515,6 +518,7 @@ type consumerImpl struct {
 	complete   bool // attached, and everything that was assigned is open
 	learning   bool // partitions that are new to us
 	refreshing bool
+	closing    bool // see awaitClaimStreams
 	ended      bool
 
 	ackTimeoutMs atomic.Int64 // of the stream that was opened last

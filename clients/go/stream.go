@@ -209,7 +209,7 @@ func (s *stream) deliver(body *wire.Deliver) {
 	if len(body.Ranges) == 0 {
 		return
 	}
-	if s.retiring { // it is another's soon
+	if s.retiring || s.consumer.closing { // it is another's soon
 		buffer.giveBackRanges(s.partition, body.Ranges)
 		return
 	}

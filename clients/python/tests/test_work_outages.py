@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import math
 import threading
 import time
 from collections.abc import AsyncIterator
@@ -21,6 +22,9 @@ class Proxy:
     def __init__(self, server: Server) -> None:
         self.drops: set[str] = set()
         self.dropped: list[str] = []
+        self.forwarded: list[str] = []
+        self.failing_opens = 0.0  # This many StreamOpen requests break their connection.
+        self.address = ""
         self._server = server
         self._writers: list[asyncio.StreamWriter] = []
         self._pumps: list[asyncio.Task[None]] = []
@@ -32,7 +36,7 @@ class Proxy:
     @contextlib.asynccontextmanager
     async def client(self) -> AsyncIterator[andyx.Client]:
         port = free_port()
-        address = f"{HOST}:{port}"
+        self.address = address = f"{HOST}:{port}"
         async with await asyncio.start_server(self._accept, HOST, port):
             try:
                 async with andyx.connect(address, front_door=True, backoff_max_ms=50) as client:
@@ -54,7 +58,12 @@ class Proxy:
                 frame = await reader.readexactly(int.from_bytes(size, "little"))
                 if (body := frames.Reply(frame).body) in self.drops:
                     self.dropped.append(body)
+                elif body == "StreamOpen" and self.failing_opens:
+                    self.failing_opens -= 1
+                    self.dropped.append(body)
+                    return
                 else:
+                    self.forwarded.append(body)
                     writer.write(size + frame)
 
 
@@ -185,3 +194,64 @@ def test_a_job_that_succeeds_after_a_pause_of_the_worker_is_logged(
     with blocking.connect(server.address) as client:
         client.work(topic, "q", handle, stop=PausingStop())
     assert codes(caplog) == ["lock_lost"]
+
+
+async def close_during_outage(server: Server, topic: str, api: str, failures: float) -> None:
+    """Closes a consumer that has lost its stream, and fails this many more attempts to reopen it.
+
+    If the stream can reopen, the server must receive its StreamClose.
+    """
+    await asyncio.to_thread(send, server, topic, [b"a"])
+    proxy, handler, stop = Proxy(server), HeldJob(), Deadline()
+    handler.release.set()
+    options = {"type": "queue", "ack_timeout_ms": 60_000}
+    async with proxy.client() as client, contextlib.AsyncExitStack() as stack:
+        if api == "work":
+            call = asyncio.create_task(client.work(topic, "q", handler, stop=stop))
+            await condition(lambda: handler.jobs)
+            await until_finished(server, topic)
+            await condition(lambda: "Done" in proxy.forwarded)
+        elif api == "asyncio":
+            consumer = await client.subscribe(topic, "q", **options)
+            call = asyncio.create_task(consumer.poll())
+        else:
+            other = await asyncio.to_thread(
+                blocking.connect, proxy.address, front_door=True, backoff_max_ms=50
+            )
+            stack.push_async_callback(asyncio.to_thread, other.close)
+            consumer = await asyncio.to_thread(other.subscribe, topic, "q", **options)
+            call = asyncio.create_task(asyncio.to_thread(consumer.poll))
+        proxy.failing_opens = math.inf
+        proxy.cut()
+        await condition(lambda: proxy.dropped)
+        await asyncio.to_thread(send, server, topic, [b"b"])
+        proxy.forwarded.clear()
+        proxy.failing_opens = failures
+        async with asyncio.timeout(PATIENCE_SECONDS / 4):
+            if api == "work":
+                stop.set()
+                await call
+                assert len(handler.jobs) == 1
+            else:
+                await (consumer.close() if api == "asyncio" else asyncio.to_thread(consumer.close))
+                with pytest.raises(andyx.Closed):
+                    await call
+        if failures < math.inf:
+            assert "StreamOpenReply" in proxy.forwarded
+            await condition(lambda: "StreamClose" in proxy.forwarded)
+
+
+@pytest.mark.parametrize("api", ["asyncio", "blocking", "work"])
+@coroutine
+async def test_closing_waits_for_a_stream_with_claims_to_reopen(
+    server: Server, topic: str, api: str
+) -> None:
+    await close_during_outage(server, topic, api, failures=2)
+
+
+@pytest.mark.parametrize("api", ["asyncio", "blocking", "work"])
+@coroutine
+async def test_closing_returns_if_the_stream_never_reopens(
+    server: Server, topic: str, api: str
+) -> None:
+    await close_during_outage(server, topic, api, failures=math.inf)

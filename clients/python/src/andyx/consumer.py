@@ -53,6 +53,7 @@ _MAX_REASON_BYTES = 512
 _MAX_BUFFERED_SECONDS = 0.2  # until a prefetched message of a queue returns for another consumer
 _MAX_IDLE_SECONDS = 10  # since the last attempt to receive, for a consumer that holds a job
 _DETACH_SECONDS = 5
+_CLAIM_STREAMS_SECONDS = 1  # how long `close` waits for streams with claims to reopen
 _LIST_SECONDS = 1  # for a request that only serves a warning
 _CONTROL_SECONDS = 0.5  # the period of `_apply_controls`
 _PAUSE_WARNING_SECONDS = 30
@@ -195,6 +196,7 @@ class Consumer:
         self._ack_timeout_ms = options.ack_timeout_ms  # of the stream that was opened last
         self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
         self._unreported: Error | None = None  # for the next `flush_answers`
+        self._is_draining = False  # Every message that arrives is given back.
         self._close_by = math.inf  # No flush or detachment waits beyond this monotonic time.
         self._output_bytes = 0  # an upper bound on the unconfirmed outputs
         self._next_pause_warning = 0.0
@@ -979,7 +981,7 @@ class Consumer:
         """Calls `flush_answers` and disconnects from the subscription, even if the flush fails.
 
         Prefetched messages become available to other consumers immediately. Further calls have no
-        effect.
+        effect. If a partition of a queue is reconnecting, the call waits up to 1 second for it.
         """
         if self._ended is not None and self._ended.code == "shutting_down":
             return
@@ -988,8 +990,25 @@ class Consumer:
         try:
             await self.flush_answers()
         finally:
-            await self._detach()
-            await self.abandon(closed("consumer"))
+            try:
+                await self._wait_for_claim_streams()
+            finally:
+                await self._detach()
+                await self.abandon(closed("consumer"))
+
+    async def _wait_for_claim_streams(self) -> None:
+        """A new main that receives no StreamClose stalls the queue to wait for this session."""
+        task = asyncio.current_task()
+        if self._type is not SubscriptionType.QUEUE or (task is not None and task.cancelling()):
+            return
+        until = min(time.monotonic() + _CLAIM_STREAMS_SECONDS, self._close_by)
+        while (left := until - time.monotonic()) > 0 and any(
+            inbox.takes_claims and inbox.partition in self._missing for inbox in self._inboxes
+        ):
+            self._is_draining = True
+            for inbox in self._inboxes:
+                self._give_back_unseen(inbox)
+            await self._answers_settle(min(left, _REOPEN_SECONDS))
 
     def _after_fork(self) -> None:
         self._ended = forked()
@@ -1457,6 +1476,9 @@ class Consumer:
 
     def received(self, inbox: Inbox) -> None:
         """For internal use."""
+        if self._is_draining:
+            self._give_back_unseen(inbox)
+            return
         newest = inbox.queue[-1]
         self._stats.messages_received += newest.credit_messages
         self._stats.bytes_received += len(newest.batches)

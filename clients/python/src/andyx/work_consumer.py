@@ -77,7 +77,6 @@ class WorkConsumer(Consumer):
         super().__init__(cluster, options)
         self.on_news: Callable[[JobNews, int, list[int]], None] = lambda *_: None
         """Called with a partition and the offsets of running jobs that the news applies to."""
-        self._is_draining = False
         # By partition: when the oldest extension since the last confirmation was due.
         self._unconfirmed_since: dict[int, float] = {}
 
@@ -157,13 +156,6 @@ class WorkConsumer(Consumer):
                     _log.warning("the worker is waiting for %s: %s", self.topic, reason.message)
             await asyncio.sleep(_WAIT_FOR_TOPIC_SECONDS)
         self._attach()
-
-    def received(self, inbox: Inbox) -> None:
-        """For internal use."""
-        if self._is_draining:
-            self._give_back_unseen(inbox)
-        else:
-            super().received(inbox)
 
     def stream_opened(self, partition: int) -> None:
         """For internal use."""
