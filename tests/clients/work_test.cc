@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <atomic>
+#include <limits>
 #include <stdexcept>
 
 #include "protocol/net/threads.h"
@@ -58,11 +59,12 @@ struct WorkSetup {
 
   void start(std::uint32_t concurrency, JobHandler handler) {
     working = std::jthread([this, concurrency,
-                            run = std::move(handler)](const std::stop_token& shutdown) {
+                            run = std::move(handler)](const std::stop_token& stop) {
       result = client->work(
           {.topic = "t", .subscription = "s", .concurrency = concurrency, .shutdown_timeout_ms = 0},
-          shutdown, run);
+          stop, run);
     });
+    server.on([this] { shutdown = working.get_stop_token(); });
     REQUIRE(reaches([this] { return claims.size() == 1; }));
   }
   Status stop() {
@@ -87,6 +89,7 @@ struct WorkSetup {
   test::FakeServer server;
   std::optional<Client> client;
   Status result;
+  std::stop_token shutdown;
   std::jthread working;
 };
 
@@ -151,6 +154,28 @@ TEST_CASE("a worker keeps its stream through a new epoch, and claims its running
   CHECK(started == 2);
   CHECK(setup.server.on([&] { return setup.answered(protocol::AnswerKind::give_back); }) == 4);
   CHECK(setup.warnings == std::vector<std::string>(2, "job_interrupted"));
+}
+
+TEST_CASE("a worker that ends while its main moves closes a stream on the new main, if one opens") {
+  int rejections_left = 0, opens = 0;
+  SUBCASE("the new main is ready soon") { rejections_left = 3; }
+  SUBCASE("there is no new main") { rejections_left = std::numeric_limits<int>::max(); }
+  const bool reopens = rejections_left == 3;
+  WorkSetup setup;
+  setup.start(1, [](Job&, const std::stop_token&) { return Outcome::done(); });
+  setup.server.intercept([&](test::FakeServer::Session& session, const protocol::Frame& frame) {
+    if (frame.body_as_StreamOpen() == nullptr || rejections_left == 0)
+      return setup.serve(session, frame);
+    ++opens;
+    if (setup.shutdown.stop_requested()) --rejections_left;
+    session.error(frame.correlation_id(), ErrorCode::kNotMain);
+    return true;
+  });
+  setup.server.end_stream(0, ErrorCode::kNotMain);
+  REQUIRE(setup.reaches([&] { return opens > 0; }));
+  CHECK(setup.stop());
+  if (reopens) CHECK(setup.reaches([&] { return setup.server.closed_streams.size() == 1; }));
+  CHECK(setup.server.on([&] { return setup.claims.size(); }) == (reopens ? 2 : 1));
 }
 
 TEST_CASE("a shutdown extends and acknowledges a job whose handler ignores its cancellation") {

@@ -170,6 +170,27 @@ void ConsumerImpl::drop_streams(Claims claims) {
   reopen_timer_->stop();
 }
 
+bool ConsumerImpl::can_leave_rosters() const {
+  return std::ranges::all_of(assignment_, [this](const auto& assigned) {
+    const auto stream = streams_.find(assigned.first);
+    if (stream != streams_.end() && stream->second->is_open()) return true;
+    return !buffer_.takes_claims(assigned.first);
+  });
+}
+
+// Only StreamClose on an open stream removes a session from a queue's roster. If a main is moving,
+// each of its successors would otherwise wait for this consumer before it delivers anything.
+void ConsumerImpl::await_streams(std::optional<net::Instant> deadline) {
+  constexpr std::chrono::seconds kReopenTime(1);
+  if (!may_wait()) return;
+  std::optional<net::Promise<>> can_leave;
+  client_->run_and_wait([&] {
+    if (!can_leave_rosters()) can_leave = can_leave_.emplace();
+  });
+  const net::Instant latest = net::steady_now() + kReopenTime;
+  if (can_leave) can_leave->wait_until(std::min(deadline.value_or(latest), latest));
+}
+
 // For good: they tell what the application has answered, and what it never got.
 void ConsumerImpl::leave_streams() {
   buffer_.all_answers_due();
@@ -210,6 +231,7 @@ Status ConsumerImpl::close(std::optional<net::Instant> deadline) {
   if (client_->inherited()) return ForkGuard::error();
   // The first call reports unconfirmed answers even if the client was closed before it.
   if (close_called_.exchange(true) && buffer_.closed()) return {};
+  await_streams(deadline);
   auto flushed = flush_answers(deadline);
   // Detached when this returns, so that the next consumer finds the subscription free.
   const auto detach = [self = shared_from_this()](const auto& done) {
@@ -505,6 +527,7 @@ void ConsumerImpl::stream_opened(std::uint32_t partition) {
   watch_ack_timeouts();
   check_deadlines();
   if (buffer_.is_worker()) supervise_jobs();
+  if (can_leave_ && can_leave_rosters()) std::exchange(can_leave_, std::nullopt)->set();
   check_complete();
 }
 

@@ -84,6 +84,7 @@ class ConsumerImpl final : public Part,
                                                     ConsumerOptions options,
                                                     std::optional<WorkerRole> worker = {});
   void handle_messages();
+  void await_streams(std::optional<net::Instant> deadline);
 
   // Everything from here on: the client's thread, but for what ReceiveBuffer calls.
   void begin(std::move_only_function<void(Result<bool>)> done);
@@ -98,6 +99,7 @@ class ConsumerImpl final : public Part,
   void learn_partitions();
   void open_missing();
   void open_stream(std::uint32_t partition, std::uint64_t epoch, NodeLink& link);
+  bool can_leave_rosters() const;
   void leave_streams();
   enum class Claims { kKeep, kRelease };
   void drop_streams(Claims claims = Claims::kRelease);
@@ -148,8 +150,9 @@ class ConsumerImpl final : public Part,
   std::unordered_map<std::uint32_t, std::uint32_t> refused_;  // how often in a row, as stale
   Error last_error_{ErrorCode::kTimedOut, "a partition could not be opened"};
   std::move_only_function<void(Result<bool>)> on_attached_;
-  bool complete_ = false;  // attached, and everything that was assigned is open
-  bool learning_ = false;  // partitions that are new to us
+  std::optional<net::Promise<>> can_leave_;  // while close() waits for streams to open again
+  bool complete_ = false;                    // attached, and everything that was assigned is open
+  bool learning_ = false;                    // partitions that are new to us
   bool refreshing_ = false;
   bool ended_ = false;
   std::uint32_t watched_timeout_ms_ = 0;  // the ack timeout that `unseen_timer_` runs for

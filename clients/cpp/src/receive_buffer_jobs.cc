@@ -47,7 +47,7 @@ void ReceiveBuffer::start_job(Received& received) {
 
 bool ReceiveBuffer::takes_claims(std::uint32_t partition) const {
   const std::lock_guard lock(mutex_);
-  return slots_[partition].terms.takes_claims;
+  return partition < slots_.size() && slots_[partition].terms.takes_claims;
 }
 
 std::vector<JobClaim> ReceiveBuffer::claims(std::uint32_t partition) const {
