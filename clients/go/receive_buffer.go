@@ -49,7 +49,7 @@ type handedOut struct {
 type streamRules struct {
 	ackTimeoutMs   int64 // 0: none
 	pipelined      bool  // see pipelining.go
-	maxUnconfirmed int   // 0: the server is too old to specify it
+	maxUnconfirmed int   // 0: not specified
 	takesClaims    bool  // see claims.go
 }
 

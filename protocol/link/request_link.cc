@@ -236,18 +236,6 @@ RequestLink::Call RequestLink::take_unsent(Calls::iterator at) {
   return call;
 }
 
-bool RequestLink::is_unsent(std::uint64_t id) const {
-  const auto found = calls_.find(id);
-  return found != calls_.end() && found->second.unsent;
-}
-
-void RequestLink::refuse_unsent(std::uint64_t id, const Error& error) {
-  if (!is_unsent(id)) return;
-  const auto found = calls_.find(id);
-  deadlines_.erase({found->second.deadline_ms, id});
-  take_unsent(found).on_reply(std::unexpected(ReplyError(error)));
-}
-
 void RequestLink::arm_deadline() {
   if (deadlines_.empty()) return deadline_timer_->stop();
   const auto now_ms = loop_.now_ms(), when_ms = deadlines_.begin()->first;

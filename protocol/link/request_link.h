@@ -92,9 +92,6 @@ class RequestLink : private FrameHandler {
   // Once it is up. `on_reply` is called once, from the loop or from end(). `timeout_ms`: then
   // kTimedOut, or kUnreachable where it was not sent yet; 0: no limit.
   void submit(std::uint64_t id, frame::OutFrame frame, std::uint32_t timeout_ms, OnReply on_reply);
-  bool is_unsent(std::uint64_t id) const;
-  // Answers it with the error, where it is not sent yet.
-  void refuse_unsent(std::uint64_t id, const Error& error);
   void send(frame::OutFrame frame);  // while up; past the window
   std::size_t open_requests() const { return calls_.size(); }
   std::size_t unsent_bytes() const {

@@ -26,7 +26,7 @@ struct ClusterHistory {
   std::uint32_t step_ms = 0;
   std::uint32_t merged_ms = 0;  // see ActivityReport
   std::vector<HistoryPoint> points{};
-  std::vector<NodeId> silent{};  // brokers that are offline, too old, or did not respond
+  std::vector<NodeId> silent{};  // brokers that are offline or did not respond
 };
 
 // Covers the topics that the session may see.

@@ -81,7 +81,6 @@ void survey_cluster(const Admission& admitted, std::int32_t partition, bool star
   if (!topic) return done(std::unexpected(topic.error()));
   if (auto valid = check_compaction_request(here, **topic, partition, start); !valid)
     return done(std::unexpected(valid.error()));
-  // This also prevents the request from reaching nodes that are too old to support it.
   if (!(*topic)->effective.compaction.enabled()) return done(TopicCompactionState{*topic, {}});
 
   const ReplicaSurvey survey = make_survey(*topic, partition, 0);

@@ -32,7 +32,7 @@ struct LaggingSubscription {
 
 struct Lagging {
   std::vector<LaggingSubscription> subscriptions;
-  std::vector<NodeId> silent;  // nodes that are offline, too old, or did not respond
+  std::vector<NodeId> silent;  // nodes that are offline or did not respond
   Problems problems{};
   Problems recorded{};  // by the controller; only their start times are reliable
   std::uint64_t omitted_problems = 0;

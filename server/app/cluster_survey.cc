@@ -45,7 +45,7 @@ class SurveyVisitor final : private NodeLink::Owner {
   void send_next() {
     if (visit_.responses.size() == requests_.size()) return finish(std::nullopt);
     const std::uint64_t id = link_.new_id();
-    link_.call(id, 0, frame::FrameWriter().write(id, requests_[visit_.responses.size()]),
+    link_.call(id, frame::FrameWriter().write(id, requests_[visit_.responses.size()]),
                kSurveyTimeoutMs, [this](const Result<NodeFrame>& response) {
                  if (!response) return finish(response.error());
                  visit_.responses.push_back(*response);
@@ -187,6 +187,19 @@ ClusterSurvey survey_cluster(const NodeLinksOptions& options, std::vector<net::A
     }
   }
   return survey;
+}
+
+std::optional<FeatureLevel> ask_feature_level(const NodeLinksOptions& options,
+                                              const net::Address& address) {
+  const NodeLinks::Fill request = [](auto& builder) {
+    return survey_request(protocol::CreateClusterStatus(builder));
+  };
+  const SurveyVisit visit =
+      visit_addresses(options, kSurveyorId, {&address, 1}, {&request, 1}).front();
+  const auto* status =
+      visit.error ? nullptr : visit.responses.front().frame->body_as_ClusterStatusReply();
+  if (status == nullptr) return std::nullopt;
+  return FeatureLevel{status->feature_level()};
 }
 
 SafeToStop ask_safe_to_stop(const NodeLinksOptions& options, const ClusterSurvey& survey,

@@ -40,6 +40,7 @@ std::shared_ptr<const Image> without_topics(const storage::StorageShard& shard,
                                             const Uuid& cluster_id) {
   auto image = std::make_shared<Image>();
   image->cluster_id = cluster_id;
+  image->feature_level = kOldestServedLevel;  // The other nodes may run the previous release.
   image->next_partition_id = first_id_above_logs(shard);
   return image;
 }

@@ -229,7 +229,7 @@ Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool ac
                            "this node is running, it rejoins as a new member" +
                            list_not_in_sync(*found->image, target.node_id, *directory->shard);
   if (!accept_data_loss)
-    return fail(ErrorCode::kDataLoss, loss + ". Nothing was changed",
+    return fail(ErrorCode::kDataLoss, loss + ". The metadata was not changed",
                 "To proceed, run the command again with --accept-data-loss.");
   const auto recovered = recover_on(
       *directory->shard, *found->image,

@@ -16,6 +16,10 @@ namespace andyx::server {
 // it blocks while it asks the peers.
 Status check_upgrade(Node& node);
 
+// Repeats these checks if the metadata in the open storage is old. A command or a failed start can
+// have raised the format already, but the level must not rise while older nodes run.
+Status check_upgrade_of_metadata(Node& node);
+
 // Returns kUnsupportedVersion if no node of this version may serve with the image.
 Status check_served_level(const Image& image);
 

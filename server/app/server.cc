@@ -128,6 +128,7 @@ Result<std::unique_ptr<Server>> Server::start_once(Config config,
   ANDYX_TRY(check_upgrade(server->node_));
   ANDYX_TRY(open_remote_storage(server->node_, *server->storage_));
   if (auto opened = server->open_storage(); !opened) return std::unexpected(opened.error());
+  ANDYX_TRY(check_upgrade_of_metadata(server->node_));
   if (auto started = server->start_controller(); !started) return std::unexpected(started.error());
   if (auto registered = server->registration_->register_node(); !registered)
     return std::unexpected(registered.error());

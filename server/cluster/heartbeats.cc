@@ -60,7 +60,6 @@ NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report
     const auto failing_indexes = builder.CreateVector(report.failing_indexes);
     const auto stopped = builder.CreateString(report.metadata_stopped);
     const auto problem = builder.CreateString(report.storage_problem);
-    const auto disk_note = builder.CreateString(note_of_node(report.disk_problems));
     const auto disk_problems = make_disk_problems(builder, report.disk_problems);
     const auto version = builder.CreateString(report.server_version);
     flatbuffers::Offset<protocol::MeasuredLoad> load;
@@ -96,7 +95,6 @@ NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report
     body.add_unready_indexes(unready_indexes);
     body.add_failing_indexes(failing_indexes);
     body.add_storage_problem(problem);
-    body.add_disk_note(disk_note);
     body.add_disk_problems(disk_problems);
     body.add_unavailable(report.unavailable);
     body.add_expired(report.expired);

@@ -147,12 +147,6 @@ class Join {
                              ", but this node's data directory belongs to cluster " +
                              request_.cluster_id.text()));
     }
-    if (reply->peer_life() < request_.node.peer_life) {
-      return finish(fail(ErrorCode::kUnsupportedVersion,
-                         "the controller runs an older version that cannot readmit a node that "
-                         "has lost its metadata",
-                         "Upgrade the other nodes first, then start this one."));
-    }
     finish(Joined{*id, reply->version(), others_of(*reply), reply->metadata_group(),
                   reply->peer_life()});
   }

@@ -54,7 +54,7 @@ inline SubscriptionKind requested_kind(const ConsumerOptions& options) {
 struct StreamTerms {
   bool pipelined = false;
   std::uint32_t ack_timeout_ms = 0;
-  std::uint32_t max_unconfirmed_acks = 0;  // 0: the server is too old to specify it
+  std::uint32_t max_unconfirmed_acks = 0;  // 0: not specified
   bool takes_claims = false;
 };
 

@@ -141,9 +141,6 @@ Outcome AlterIdentityCommand::apply(Image& image, TimeUs) const {
   if (expires_us >= 0) spec.expires_us = expires_us;
   spec.grants = changed_grants(std::move(spec.grants), grants);
   if (auto good = check_grants(spec.grants); !good) return {.status = good};
-  for (const auto& [key, value] : quotas) {
-    if (key != kKafkaNamespaceSetting) continue;
-  }
   if (auto good = change_user_settings(spec, quotas); !good) return {.status = good};
   put_identity(image, found->created_us, std::move(spec));
   return {};

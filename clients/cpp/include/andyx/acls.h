@@ -34,7 +34,7 @@ class Acls {
   Result<AclChange> create(const std::string& name_space, const std::vector<Acl>& acls);
   Result<AclChange> remove(const std::string& name_space, const std::vector<Acl>& acls);
   Result<std::vector<Acl>> list(const std::string& name_space);
-  // Returns up to 1,000 ACLs that apply to this client's user, or none if the server is too old.
+  // Returns up to 1,000 ACLs that apply to this client's user.
   Result<std::vector<Acl>> own();
 
  private:
