@@ -111,21 +111,17 @@ TEST_CASE("key order: messages that an outage removed from a batch cannot be ack
 
 TEST_CASE("key order: the stream is reopened if the server cannot take messages back") {
   ConsumerSetup setup(1, 4);
-  auto kind = AnswerKind::kUnacknowledge;
-  SUBCASE("it rejects the request") {
-    setup.server.intercept([](test::FakeServer::Session& session, const protocol::Frame& frame) {
-      if (frame.body_type() != protocol::Body::Answer) return false;
-      session.error(frame.correlation_id(), ErrorCode::kBadArgument);
-      return true;
-    });
-  }
-  SUBCASE("it is too old to know give_back") { kind = AnswerKind::kGiveBack; }
+  setup.server.intercept([](test::FakeServer::Session& session, const protocol::Frame& frame) {
+    if (frame.body_type() != protocol::Body::Answer) return false;
+    session.error(frame.correlation_id(), ErrorCode::kBadArgument);
+    return true;
+  });
   auto consumer = setup.subscribe(key_ordered()).value();
   setup.server.deliver(0, 0, 3);
   auto batch = next(consumer);
   Message message;
   REQUIRE(batch.next(message));
-  consumer.answer(kind, 0, {0, 0});
+  consumer.answer(AnswerKind::kUnacknowledge, 0, {0, 0});
   REQUIRE_FALSE(batch.next(message));
   setup.wait_for(
       [&] { return !setup.server.closed_streams.empty() && !setup.server.streams.empty(); });

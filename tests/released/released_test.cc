@@ -214,7 +214,16 @@ TEST_CASE("one node of a cluster continues after a forced recovery" * doctest::t
   ServerProcess survivor(released.cluster_node(1));
   run_offline({"metadata", "force-recover", "--accept-data-loss"}, survivor);
   start_upgraded(survivor);
-  check_ledger_continues(Cli(survivor));
+  // In some releases, the node left the in-sync sets when the stored cluster was stopped.
+  const Cli cli(survivor);
+  cli.ok({"topic", "settings", "ledger", "--set", "min-in-sync=1"});
+  const Json topic = cli.json({"topic", "describe", "ledger"});
+  for (std::size_t partition = 0; partition < topic.at("partitions").size(); ++partition) {
+    if (topic.at("partitions").at(partition).at("main") != 1)
+      cli.ok({"cluster", "elect", "ledger", std::to_string(partition), "--to", "1",
+              "--accept-data-loss", "--yes"});
+  }
+  check_ledger_continues(cli);
 }
 
 // Returns a hash for each file in a directory, and 0 for each subdirectory.

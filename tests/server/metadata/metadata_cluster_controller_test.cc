@@ -24,6 +24,7 @@ TEST_CASE("a controller takes the wishes of a cluster") {
   };
   CHECK(code_of(create(2)) == ErrorCode::kBadArgument);
   NodeSpec second{2, {1, 2}, 1, "127.0.0.1", 6541, 6641, kBrokerRole};
+  second.feature_level = kSupportedFeatureLevel;
   REQUIRE(ask_for(second));
   CHECK(controller->image()->find_node(2)->peer_port == 6641);
   CHECK(controller->image()->find_node(2)->roles == kBrokerRole);

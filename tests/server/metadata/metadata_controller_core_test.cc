@@ -312,8 +312,9 @@ TEST_CASE_FIXTURE(CoreFixture,
     CHECK(driver.image().position == store->end());
     return driver.answer(ticket).result;
   };
-  CHECK(written_once(ReserveProducerIdsCommand{10}) == 1);
-  CHECK(driver.image().next_producer_id == 11);
+  // The ids follow the clock, which is the ticket here.
+  CHECK(written_once(ReserveProducerIdsCommand{10}) == 3);
+  CHECK(driver.image().next_producer_id == 13);
   const auto created = written_once(topic("t"));
   CHECK(driver.image().find_topic(static_cast<TopicId>(created)));
   written_once(TopicDeletion{topic_name("t")});

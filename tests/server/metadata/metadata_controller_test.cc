@@ -109,7 +109,8 @@ TEST_CASE("reserved producer ids never overlap") {
       firsts.push_back(*first);
     }
   }
-  for (std::size_t i = 1; i < firsts.size(); ++i) CHECK(firsts[i] == firsts[i - 1] + 100);
+  // The ids follow the clock, so there can be gaps.
+  for (std::size_t i = 1; i < firsts.size(); ++i) CHECK(firsts[i] >= firsts[i - 1] + 100);
 }
 
 // A log that says only later who leads; all else is its twin's.
