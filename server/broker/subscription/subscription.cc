@@ -185,9 +185,14 @@ void Subscription::open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
   StreamId id = next_stream_id_++;
   auto attached = core().attach(id, options, now(), claims.jobs);
   if (!attached) return done(std::unexpected(attached.error()));
-  const Error taken_over{ErrorCode::kStaleAttach,
-                         "another consumer has taken over subscription " + record_->name};
-  for (StreamId ended : attached->ended) end_stream(ended, taken_over);
+  for (const StreamId ended : attached->ended) {
+    // A stream with a session is replaced only by another one of that session.
+    const auto found = streams_.find(ended);
+    end_stream(ended, found != streams_.end() && found->second.has_session
+                          ? restart_reason(found->second, "the consumer has opened another stream")
+                          : Error{ErrorCode::kStaleAttach,
+                                  "another consumer has taken over subscription " + record_->name});
+  }
   const bool hurries =
       attached->ack_timeout_us > 0 || record_->type == protocol::SubscriptionType::failover;
   streams_.emplace(id, Stream{.key = key,

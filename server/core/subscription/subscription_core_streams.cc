@@ -23,6 +23,12 @@ Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
       !roster_.has_room_for(options.session))
     granted.session = 0;
   ANDYX_TRY(streams_.check(granted));
+  // A request that had to read its claims first can be overtaken by the one that replaces it.
+  if (const Stream* const newer =
+          granted.session == 0 ? nullptr : streams_.find_session(granted.session);
+      newer != nullptr && newer->suspended_until_us == 0 &&
+      newer->attach_epoch > options.attach_epoch)
+    return fail(ErrorCode::kNotMain, "the consumer has opened a newer stream in the meantime");
   detach(stream, now);
   Attached attached{.pipelined = granted.pipelined};
   // The only consumer opens again when its connection broke, which may not be known here yet.

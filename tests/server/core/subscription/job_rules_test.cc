@@ -141,6 +141,28 @@ TEST_CASE("a worker that is still running a finished job keeps its key through a
   CHECK(f.deliver() == JobOffsets{1});
 }
 
+TEST_CASE("a request that a worker has abandoned does not replace its newer stream") {
+  JobFixture f({});
+  f.append({{7}});
+  const auto open = [&](StreamId stream, std::uint64_t epoch) {
+    return f.core.attach(stream,
+                         {.attach_epoch = epoch,
+                          .credit_bytes = 1'000,
+                          .credit_messages = 1,
+                          .inherit = true,
+                          .session = kAlice,
+                          .worker = true},
+                         f.now);
+  };
+  REQUIRE(open(kAlice, 2));
+  f.commit();
+  REQUIRE(f.deliver() == JobOffsets{0});
+  const auto late = open(kAliceAgain, 1);
+  REQUIRE_FALSE(late);
+  CHECK(late.error().code == ErrorCode::kNotMain);
+  CHECK(f.answer(kAlice, 0) == ErrorCode::kOk);
+}
+
 TEST_CASE("a nack whose confirmation was lost does not count twice") {
   JobFixture f({});
   f.append({{7}, {8}});
