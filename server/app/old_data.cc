@@ -21,8 +21,10 @@ namespace andyx::server {
 namespace {
 
 std::string steps_through_previous_release() {
-  return fmt::format("run version {} on all nodes, and run andyx-cli cluster upgrade finish",
-                     frame::kOldestRelease);
+  return fmt::format(
+      "start this node with version {0}, upgrade all other nodes to {0}, and run "
+      "andyx-cli cluster upgrade finish",
+      frame::kOldestRelease);
 }
 
 std::vector<Sighting> probe_known_peers(Node& node) {
@@ -38,13 +40,13 @@ std::vector<Sighting> probe_known_peers(Node& node) {
 }
 
 std::unexpected<Error> reject_old_peer(const Sighting& peer) {
-  return fail(ErrorCode::kUnsupportedVersion,
-              fmt::format("the node at {} runs version {}, and its cluster has not finished an "
-                          "upgrade to {}",
-                          peer.address, peer.server_version, frame::kOldestRelease),
-              fmt::format("For a rolling upgrade, first {}. Otherwise, stop all nodes, and then "
-                          "start them with this version.",
-                          steps_through_previous_release()));
+  return fail(
+      ErrorCode::kUnsupportedVersion,
+      fmt::format("the node at {} runs version {}, and the cluster is below feature level {}",
+                  peer.address, peer.server_version, std::to_underlying(kOldestServedLevel)),
+      fmt::format("For a rolling upgrade, first {}. Otherwise, stop all nodes, and then "
+                  "start them with this version.",
+                  steps_through_previous_release()));
 }
 
 bool runs_older_version(const Sighting& peer) {
@@ -68,8 +70,8 @@ Status check_may_raise_level(Node& node) {
   if (node.config.hold_upgrade) {
     return fail(
         ErrorCode::kUnsupportedVersion,
-        fmt::format("cannot hold the upgrade of {}, because it has not finished an upgrade to {}",
-                    node.config.data_dir, frame::kOldestRelease),
+        fmt::format("cannot hold the upgrade of {}, because its data is below feature level {}",
+                    node.config.data_dir, std::to_underlying(kOldestServedLevel)),
         fmt::format("First {}. Or stop all nodes, and start them without --hold-upgrade, "
                     "which cannot be undone.",
                     steps_through_previous_release()));
