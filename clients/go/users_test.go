@@ -16,7 +16,7 @@ func hasSHA512(t *testing.T, s *server, token bool) bool {
 	socket := must(net.Dial("tcp", s.address))(t)
 	defer socket.Close()
 	var reply []byte
-	for i, request := range []wire.Request{wire.Ask(protocol.BodyHello, uint16(1), uint16(2)), wire.Ask(protocol.BodyIdentityList, token)} {
+	for i, request := range []wire.Request{wire.Ask(protocol.BodyHello, uint16(3), uint16(3)), wire.Ask(protocol.BodyIdentityList, token)} {
 		must(socket.Write(request.Encode(uint64(i + 1))))(t)
 		reply = must(readFrame(socket))(t)
 	}

@@ -5,6 +5,7 @@ import urllib.parse
 from support.groups import Member, commit, committed, coordinator_of
 from support.nodes import Cluster, Node
 from support.share_queue import Queue, attempts
+from support.waiting import wait_for
 
 GROUPS = "/api/v3/tenants/default/products/default/components/default/groups/"
 
@@ -28,7 +29,9 @@ def test_every_node_resets_and_deletes_a_group_by_its_real_id(cluster: Cluster) 
         path = GROUPS + urllib.parse.quote(group, safe="")
         node.http("POST", f"{path}/reset", {"topic": "t", "to": "earliest"})
         assert node.http("GET", path)["lag_messages"] == 15
-        assert node.http("GET", "/api/v3/activities/subscriptions?match=b%C3%BCro")["subscriptions"]
+        # This list can be a second old.
+        search = "/api/v3/activities/subscriptions?match=b%C3%BCro"
+        wait_for(lambda node=node, search=search: node.http("GET", search)["subscriptions"], "the group in the list")
         node.cli("group", "delete", group)
         assert committed(coordinator, group) == {}
         assert "unknown_subscription" in node.try_cli("group", "delete", group).stderr

@@ -31,7 +31,7 @@ LEFT_OUT = {"test_released.py", "released_test.go", "guide_test.go"}
 # The first compares internal code with the release's schemas. The second fails if the process pauses for a millisecond.
 # Today's suite has both.
 LEFT_OUT_CASES = ("test_the_generated_code_is_that_of_the_schemas", "test_times_of_messages_with_keys_may_differ")
-# These play a server from before the last release, which today's client does not support.
+# These play a server or a client from before the last release, which today's programs do not support.
 OBSOLETE_GO_CASES = {
     "TestADeadLetterIsNotRepeatedToAnOlderServer",
     "TestARetryChecksTheAbilityOfItsNewConnection",
@@ -39,6 +39,7 @@ OBSOLETE_GO_CASES = {
     "TestAnOlderServerNeverReceivesOutputs",
     "TestControlsAreNotSentToAnOlderServer",
     "TestDeadLetterFallsBackOnAnOlderServer",
+    "TestPasswordsAndTokensGetASHA512Verifier",
     "TestWorkRequiresAServerThatKnowsWorkers",
 }
 

@@ -61,17 +61,6 @@ def test_an_unacknowledgement_after_the_ack_timeout_is_no_second_failure() -> No
     assert sent(inbox) == []
 
 
-def test_a_dead_letter_is_not_repeated_to_an_older_server() -> None:
-    inbox = pipelined(received(0, 9))
-    inbox.take_one(0)
-    inbox.answer(AnswerKind.DEAD_LETTER, [(0, 0)], 0, "invalid")
-    inbox.stream_ended([], keep=True)
-    inbox.stream_opened()
-    assert inbox.drop_dead_letters()
-    assert (sent(inbox), inbox.unconfirmed) == ([], 0)
-    assert inbox.add(received(0, 0))
-
-
 def test_a_revocation_drops_prefetched_messages_without_an_answer() -> None:
     inbox = pipelined(received(0, 9))
     inbox.take_one(0)
