@@ -15,7 +15,7 @@ constexpr bool is_older_release(std::string_view version, std::string_view than)
   const auto major_and_minor = [](std::string_view text) {
     std::array<unsigned, 2> numbers{};
     const char* const end = text.data() + text.size();
-    const auto major = std::from_chars(text.data(), end, numbers[0]);
+    const auto major = std::from_chars(text.data(), end, numbers[0]);  // NOLINT(*-data-usage)
     if (major.ec == std::errc{} && major.ptr != end && *major.ptr == '.')
       std::from_chars(major.ptr + 1, end, numbers[1]);
     return numbers;

@@ -98,7 +98,7 @@ void run_jobs(client::Client& connected) {
 
   std::stop_source shutdown;
   std::vector<std::uint32_t> deliveries;
-  const auto send = [&](client::Job& job, std::stop_token) {
+  const auto send = [&](client::Job& job, const std::stop_token&) {
     check(job.payload == "bob");
     deliveries.push_back(job.delivery_count);
     if (job.delivery_count == 1) return client::Outcome::retry("the mail server is busy", 10);
