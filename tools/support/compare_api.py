@@ -121,6 +121,11 @@ def named_tuple_lengths(client: Path) -> dict[str, list[int]]:
     return dict(json.loads(printed))
 
 
+def is_for_internal_use(member: Any) -> bool:
+    """Returns whether a docstring excludes the member from the API, although other modules of the client need its name."""
+    return not member.is_alias and member.docstring is not None and member.docstring.value.startswith("For internal use.")
+
+
 def python_changes(released: Path, current: Path) -> Iterator[str]:
     sys.path.insert(0, str(installed("griffe")))
     griffe = importlib.import_module("griffe")
@@ -128,6 +133,8 @@ def python_changes(released: Path, current: Path) -> Iterator[str]:
     for name, module in old.modules.items():
         module.public = name in PUBLIC_PYTHON_MODULES
     for breakage in griffe.find_breaking_changes(old, new):
+        if is_for_internal_use(breakage.obj):
+            continue
         yield f"- {breakage.obj.path}: {breakage.kind.value}: {breakage.old_value} -> {breakage.new_value}"
     values = enum_values(new)
     for name, value in enum_values(old).items():
