@@ -482,7 +482,9 @@ Outcome run_command(Session& session, const Consume& command) {
   if (existing && !missing) ANDYX_TRY(check_existing_settings(command, existing->delivery));
   const client::SubscriptionInfo* const info = existing ? &*existing : nullptr;
   const client::SubscriptionType type = expected_type(command, info);
-  const client::ConsumerOptions options = consumer_options(session, command, type);
+  client::ConsumerOptions options = consumer_options(session, command, type);
+  // Without a type, the server would report the default one as the reason for a mismatch.
+  if (options.key_ordered && !options.type && info != nullptr) options.type = info->type;
   if (wants_worker(command, type)) {
     const auto worker = open_worker(session, command, options);
     if (!worker) return std::unexpected(tell_of_types(worker.error(), command, type));
