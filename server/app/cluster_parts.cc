@@ -31,6 +31,15 @@ constexpr std::uint64_t kIsolatedAfterMs = 6'000;
 // previous one for this long, whatever the lifetime of the DNS record is.
 constexpr std::uint64_t kClientDnsCacheMs = 30'000;
 
+// Returns whether a main needs the controller before it can commit without `node`, whose stop may
+// end the controller's majority.
+bool awaits_release(const Image& image, NodeId node) {
+  return std::ranges::any_of(image.loads.replicas_of(node).list(), [&](const PartitionRef& ref) {
+    const PartitionRecord& partition = image.partition(ref);
+    return holds(partition.eligible, node) && partition.in_sync.size() >= partition.min_in_sync;
+  });
+}
+
 }  // namespace
 
 // The Raft group, by this node's peer.
@@ -286,6 +295,11 @@ void ClusterParts::start(std::function<void(const Error&)> rejected,
   inputs.probed = [this](const std::vector<Sighting>& sightings) {
     follow_removal();
     check_isolation(sightings);
+    for (const Sighting& each : sightings) {
+      if (each.answer)
+        cluster_->probe_answered(each.expected_node, each.answer->card.endpoint.incarnation);
+    }
+    if (!has_controller()) voter_watch_.probed(sightings);
   };
   inputs.registered = [this] { return registered_.load(); };
   inputs.addresses_changed = [this] { use_addresses(); };
@@ -295,7 +309,7 @@ void ClusterParts::start(std::function<void(const Error&)> rejected,
   peer_watch_ = std::make_unique<PeerWatch>(loop_, link_options(node_),
                                             node_.config.failure_timeout, [this] { beat_soon(); });
   clock_ =
-      std::make_unique<ClockWatch>(loop_, peer_watch_->links(), node_.config.node_id, node_.clock);
+      std::make_unique<ClockWatch>(loop_, peer_watch_->links(), link_options(node_), node_.clock);
   use_addresses();
   cluster_->start();
   heartbeats_->start();
@@ -305,8 +319,8 @@ void ClusterParts::image(const std::shared_ptr<const Image>& image) {
   node_.introductions->with([&](Whereabouts& whereabouts) { whereabouts.image(image); });
   follow_removal();
   use_addresses();
-  if (clock_) clock_->set_image(image);
   cluster_->image(image);
+  voter_watch_.image(*image);
   progress_.applied(image->position);
   others_ = other_nodes(*image, node_.config.node_id);
   keep_others();
@@ -324,6 +338,7 @@ void ClusterParts::use_addresses() {
       node_.introductions->with([](const Whereabouts& all) { return all.addressed(); });
   links_->image_moved(*addressed);
   if (peer_watch_) peer_watch_->set_image(addressed);
+  if (clock_) clock_->set_image(addressed);
   peers_->image_moved(*addressed);
   cluster_->meet_peers(*addressed);
 }
@@ -387,7 +402,8 @@ void ClusterParts::leave() {
   if (leads_movable()) return;
   const bool lost = !self || !self->alive;
   const bool alone = node_.controller->leading() && cluster_->successor() == 0;
-  if (lost || alone) may_stop_ = true;
+  if ((lost && !awaits_release(*node_.controller->image(), node_.config.node_id)) || alone)
+    may_stop_ = true;
   cluster_->resign();
 }
 
@@ -471,7 +487,7 @@ NodeReport ClusterParts::report() {
   report.holds_upgrade = node_.config.hold_upgrade;
   if (peer_watch_) {
     report.observations = observe(storage);
-    peer_watch_->set_busy(report.observations->has_recent_commit);
+    peer_watch_->set_busy(report.observations.has_recent_commit);
   }
   return report;
 }

@@ -149,23 +149,39 @@ void ClusterController::verdict_told(NodeVerdict verdict) {
   if (verdict != NodeVerdict::kStarting) own_verdict_ = verdict;
 }
 
+void ClusterController::probe_answered(NodeId node, std::uint64_t incarnation) {
+  if (const auto record = image_->find_node(node); record && record->incarnation == incarnation)
+    core_.probe_answered(node, now_ms());
+}
+
+bool ClusterController::can_control(const NodeRecord& node) const {
+  return group_ == nullptr ? (node.roles & kMetadataRole) != 0
+                           : std::ranges::contains(voters_, peer_of(node));
+}
+
 // Returns the other nodes that could be the controller and have nothing against them.
 std::vector<NodeId> ClusterController::healthy_successors() const {
   const std::lock_guard lock(mutex_);
   std::vector<NodeId> nodes;
   for (const NodeRecord& node : image_->nodes) {
-    const bool can_lead = group_ == nullptr ? (node.roles & kMetadataRole) != 0
-                                            : std::ranges::count(voters_, peer_of(node)) > 0;
     const auto found = findings_.find(node.id);
     const bool is_sick = found != findings_.end() && found->second.is_sick();
-    if (can_lead && node.id != options_.self && core_.view().may_lead(*image_, node.id) && !is_sick)
+    if (can_control(node) && node.id != options_.self && core_.view().may_lead(*image_, node.id) &&
+        !is_sick)
       nodes.push_back(node.id);
   }
   return nodes;
 }
 
 void ClusterController::hand_over() {
-  const std::vector<NodeId> nodes = healthy_successors();
+  std::vector<NodeId> nodes = healthy_successors();
+  // A node that is offline only because this one does not hear it may be the last that runs.
+  if (std::ranges::all_of(nodes, [this](NodeId node) { return core_.is_silent(node, now_ms()); })) {
+    for (const NodeRecord& node : image_->nodes) {
+      if (!node.alive && can_control(node) && core_.is_unheard(node.id, now_ms()))
+        nodes.push_back(node.id);
+    }
+  }
   if (nodes.empty() || stopping_) return;
   log::warn(
       "handing the controller's role to another node, because this one is demoted or "
@@ -210,12 +226,12 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
     return fail(ErrorCode::kUnknownNode,
                 "node " + std::to_string(node) + " is not a member of this cluster");
   }
+  const bool stands = core_.heartbeat(node, incarnation, health_of(report), now_ms());
   if (known->incarnation != incarnation) {
     return fail(ErrorCode::kNodeConflict,
                 "node " + std::to_string(node) + " has registered as incarnation " +
                     std::to_string(known->incarnation) + ", not " + std::to_string(incarnation));
   }
-  const bool stands = core_.heartbeat(node, incarnation, health_of(report), now_ms());
   const std::string astray = tell_astray(node);
   follow_findings();
   if (stands && !report.stopping && report.metadata_stopped.empty())

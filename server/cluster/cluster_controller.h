@@ -57,7 +57,9 @@ class ClusterController final : public NodeSessions {
   void role(bool leading);
   void session_granted(std::uint32_t session_ms);  // see ClusterCore::session_granted
   void verdict_told(NodeVerdict verdict);          // by the controller, about this node
-  void controller_failed() { failed_ = true; }     // this node never leads any more
+  // See ClusterCore::probe_answered. Other incarnations are ignored.
+  void probe_answered(NodeId node, std::uint64_t incarnation);
+  void controller_failed() { failed_ = true; }  // this node never leads any more
   // This node is about to stop: where it leads the metadata, another voter is to. Called until that
   // is so, as it may not succeed at once.
   void resign();
@@ -92,6 +94,7 @@ class ClusterController final : public NodeSessions {
   void tick();
   std::string tell_astray(NodeId node);
   void leave_full_disk();
+  bool can_control(const NodeRecord& node) const;
   std::vector<NodeId> healthy_successors() const;
   void hand_over();
   void follow_findings();

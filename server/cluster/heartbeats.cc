@@ -33,9 +33,9 @@ auto make_peers(flatbuffers::FlatBufferBuilder& builder, const Observations& obs
   std::vector<flatbuffers::Offset<protocol::PeerObservation>> peers;
   for (const PeerObservation& peer : observations.peers) {
     const auto error = peer.connect_error.empty() ? 0 : builder.CreateString(peer.connect_error);
-    peers.push_back(protocol::CreatePeerObservation(builder, peer.node, peer.incarnation,
-                                                    peer.has_responded, peer.silent_ms,
-                                                    peer.delay_ms, error, peer.lost_pings));
+    peers.push_back(protocol::CreatePeerObservation(
+        builder, peer.node, peer.incarnation, peer.has_responded, peer.silent_ms, peer.delay_ms,
+        error, peer.lost_pings, peer.fastest_ms));
   }
   return builder.CreateVector(peers);
 }
@@ -64,18 +64,15 @@ NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report
     const auto version = builder.CreateString(report.server_version);
     flatbuffers::Offset<protocol::MeasuredLoad> load;
     if (report.load) load = make_load(builder, *report.load);
-    const auto peers = report.observations ? make_peers(builder, *report.observations) : 0;
-    const auto unconnected = report.observations && !report.observations->unconnected_voters.empty()
-                                 ? builder.CreateVector(report.observations->unconnected_voters)
-                                 : 0;
+    const auto peers = make_peers(builder, report.observations);
+    const auto unconnected = builder.CreateVector(report.observations.unconnected_voters);
     protocol::NodeHeartbeatBuilder body(builder);
-    if (report.observations) {
-      body.add_peers(peers);
-      body.add_unconnected_voters(unconnected);
-      body.add_commit_ms(report.observations->commit_ms);
-      body.add_has_recent_commit(report.observations->has_recent_commit);
-      body.add_has_new_address(report.observations->has_new_address);
-    }
+    body.add_peers(peers);
+    body.add_unconnected_voters(unconnected);
+    body.add_commit_ms(report.observations.commit_ms);
+    body.add_has_recent_commit(report.observations.has_recent_commit);
+    body.add_has_new_address(report.observations.has_new_address);
+    body.add_recent_bytes(report.observations.recent_bytes);
     body.add_node_id(self);
     body.add_incarnation(incarnation);
     body.add_version(report.version);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/core/metadata/distances.h"
+
 namespace andyx::server {
 namespace {
 
@@ -46,17 +48,14 @@ PeerWatch::PeerWatch(net::Loop& loop, NodeLinksOptions options, FailureTimeout t
 PeerWatch::~PeerWatch() { alive_.reset(); }
 
 void PeerWatch::set_image(std::shared_ptr<const Image> image) {
-  const bool has_same_nodes = image_ && image_->nodes.is_same_as(image->nodes);
+  const bool has_same_nodes = image_ && image_->nodes.is_same_as(image->nodes) &&
+                              image_->feature_level == image->feature_level;
   image_ = std::move(image);
   links_->image_moved(*image_);
   if (has_same_nodes) return;
   const std::vector<NodeId> observed = ObserverRing(*image_).observed_by(options_.self);
   std::erase_if(peers_,
                 [&](const auto& each) { return std::ranges::count(observed, each.first) == 0; });
-  std::erase_if(fastest_, [this](const auto& each) {
-    const auto record = image_->find_node(each.first);
-    return !record || record->incarnation != each.second.incarnation;
-  });
   for (const NodeId id : observed) {
     const auto record = image_->find_node(id);
     Peer& peer = peers_[id];
@@ -75,16 +74,18 @@ std::vector<PeerObservation> PeerWatch::observations() const {
   for (const auto& [node, peer] : peers_) {
     const std::uint64_t silent_ms =
         peer.silent_since_ms && !has_stalled(now_ms) ? now_ms - *peer.silent_since_ms : 0;
-    const auto fastest = fastest_.find(node);
-    const std::uint64_t overdue_ms =
-        fastest == fastest_.end() ? 0 : silent_ms - std::min(silent_ms, fastest->second.ms);
+    const std::uint32_t longest_ms =
+        std::max(std::ranges::max(peer.latest_ms), reported_ms(silent_ms));
+    const std::uint32_t usual_ms =
+        distance_ms(*image_, options_.self, node).value_or(peer.fastest_ms);
     all.push_back({.node = node,
                    .incarnation = peer.incarnation,
                    .has_responded = peer.has_responded,
                    .silent_ms = reported_ms(silent_ms),
-                   .delay_ms = std::max(std::ranges::max(peer.delays_ms), reported_ms(overdue_ms)),
+                   .delay_ms = longest_ms - std::min(longest_ms, usual_ms),
                    .connect_error = peer.connect_error,
-                   .lost_pings = peer.loss.lost_pings(now_ms)});
+                   .lost_pings = peer.loss.lost_pings(now_ms),
+                   .fastest_ms = peer.fastest_ms});
   }
   return all;
 }
@@ -121,7 +122,7 @@ void PeerWatch::tick() {
 void PeerWatch::ping(NodeId node, Peer& peer) {
   const std::uint64_t sent_ms = net::boottime_ms();
   const bool is_padded = peer.is_demoted || !peer.has_responded || peer.silent_since_ms ||
-                         (is_busy_ && peer.pings % peer.delays_ms.size() == 0);
+                         (is_busy_ && peer.pings % peer.latest_ms.size() == 0);
   peer.is_pinging = true;
   if (!peer.silent_since_ms) peer.silent_since_ms = sent_ms;
   links_->call(node, peer_ping(is_padded), timeout_.scale(kPeerPingTimeoutMs),
@@ -130,7 +131,7 @@ void PeerWatch::ping(NodeId node, Peer& peer) {
                  if (alive.expired()) return;
                  Peer* const known = find(node, incarnation);
                  if (known == nullptr) return;
-                 pinged(node, *known, sent_ms, response.has_value());
+                 pinged(*known, sent_ms, response.has_value());
                  if (!response || links_->retransmissions(node) <= before) return;
                  // If the fault is here, the other links have it too.
                  for (auto& [id, other] : peers_) {
@@ -154,16 +155,15 @@ void PeerWatch::measure_loss(NodeId node, const Peer& peer) {
       });
 }
 
-void PeerWatch::pinged(NodeId node, Peer& peer, std::uint64_t sent_ms, bool has_responded) {
+void PeerWatch::pinged(Peer& peer, std::uint64_t sent_ms, bool has_responded) {
   peer.is_pinging = false;
   if (!has_responded) return;
   const std::uint64_t now_ms = net::boottime_ms();
   peer.silent_since_ms.reset();
   if (!has_stalled(now_ms) && sent_ms >= resumed_ms_) {
-    const std::uint64_t took_ms = now_ms - sent_ms;
-    FastestPing& fastest = fastest_.try_emplace(node, peer.incarnation, took_ms).first->second;
-    fastest.ms = std::min(fastest.ms, took_ms);
-    peer.delays_ms.at(peer.pings++ % peer.delays_ms.size()) = reported_ms(took_ms - fastest.ms);
+    const std::uint32_t took_ms = reported_ms(now_ms - sent_ms);
+    peer.fastest_ms = std::min(peer.fastest_ms, took_ms);
+    peer.latest_ms.at(peer.pings++ % peer.latest_ms.size()) = took_ms;
   }
   if (!std::exchange(peer.has_responded, true)) on_reached_();
 }

@@ -46,22 +46,20 @@ class PeerWatch {
     std::uint64_t incarnation = 0;
     bool is_demoted = false, has_responded = false, is_pinging = false;
     std::optional<std::uint64_t> silent_since_ms{};
-    std::array<std::uint32_t, 4> delays_ms{};  // of the latest pings
+    std::array<std::uint32_t, 4> latest_ms{};  // the durations of its latest pings
+    std::uint32_t fastest_ms = kNotMeasured;
     std::size_t pings = 0;
     std::uint64_t next_probe_ms = 0;
     std::uint32_t failed_probes = 0;
     std::string connect_error{};
     LossMeter loss{};
   };
-  struct FastestPing {
-    std::uint64_t incarnation = 0, ms = 0;
-  };
 
   void tick();
   bool has_stalled(std::uint64_t now_ms) const;
   Peer* find(NodeId node, std::uint64_t incarnation);
   void ping(NodeId node, Peer& peer);
-  void pinged(NodeId node, Peer& peer, std::uint64_t sent_ms, bool has_responded);
+  void pinged(Peer& peer, std::uint64_t sent_ms, bool has_responded);
   void measure_loss(NodeId node, const Peer& peer);
   void probe(NodeId node, const Peer& peer);
   void probed(Peer& peer, const Result<NodeFrame>& response);
@@ -72,9 +70,6 @@ class PeerWatch {
   const std::function<void()> on_reached_;
   std::shared_ptr<const Image> image_;
   std::map<NodeId, Peer> peers_;
-  // This outlasts an outage of either node. Otherwise, a network that is slow enough to expire a
-  // session would afterwards pass for distance.
-  std::map<NodeId, FastestPing> fastest_;
   std::uint64_t ticked_ms_, resumed_ms_ = 0;
   bool is_busy_ = false;
   std::unique_ptr<NodeLinks> links_;

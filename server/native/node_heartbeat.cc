@@ -32,17 +32,18 @@ Status read_load(const protocol::NodeHeartbeat& body, NodeReport& report) {
   return {};
 }
 
-std::optional<Observations> observations_of(const protocol::NodeHeartbeat& body) {
-  if (body.peers() == nullptr) return std::nullopt;
+Observations observations_of(const protocol::NodeHeartbeat& body) {
+  if (body.peers() == nullptr) return {};
   Observations observations{body.commit_ms(), body.has_recent_commit()};
   observations.has_new_address = body.has_new_address();
+  observations.recent_bytes = body.recent_bytes();
   for (const protocol::PeerObservation* peer : *body.peers()) {
     if (observations.peers.size() == kMaxObservers) break;
     observations.peers.push_back(
         {peer->node_id(), peer->incarnation(), peer->has_responded(), peer->silent_ms(),
          peer->delay_ms(),
          flatbuffers::GetString(peer->connect_error()).substr(0, kMaxConnectErrorBytes),
-         peer->lost_pings()});
+         peer->lost_pings(), peer->fastest_ms()});
   }
   if (const auto* voters = body.unconnected_voters();
       voters != nullptr && voters->size() <= limits::kMaxRaftPeers)

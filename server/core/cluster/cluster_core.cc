@@ -8,6 +8,7 @@
 #include "protocol/base/limits.h"
 #include "server/core/cluster/balance.h"
 #include "server/core/cluster/convergence.h"
+#include "server/core/metadata/distances.h"
 
 namespace andyx::server {
 namespace {
@@ -36,6 +37,7 @@ std::string tag_of(const Wish& wish) {
     return "copies of " + text(w->topic_id) + "/" + text(w->partition);
   if (const auto* w = wish.get_if<RaiseFeatureLevelCommand>())
     return "feature level " + text(std::to_underlying(w->level));
+  if (wish.holds<RecordDistancesCommand>()) return "distances";
   return "other";  // the core wishes for nothing else
 }
 
@@ -59,11 +61,12 @@ void ClusterCore::lead(std::int64_t now_ms) {
 void ClusterCore::follow() {
   leading_ = false;
   sessions_.clear();
+  contacts_.clear();
   suspects_.clear();
   tried_.clear();
   actions_.clear();
   view_ = {};
-  verdicts_ = Verdicts(failure_timeout());
+  verdicts_ = Verdicts(options_.self, failure_timeout());
   unfit_.clear();
   next_demotion_ms_.clear();
   voters_.clear();
@@ -81,7 +84,8 @@ void ClusterCore::session_granted(std::int64_t session_ms, std::int64_t now_ms) 
 }
 
 void ClusterCore::image(std::shared_ptr<const Image> image, std::int64_t now_ms) {
-  const bool has_same_nodes = image_ && image_->nodes.is_same_as(image->nodes);
+  const bool has_same_nodes = image_ && image_->nodes.is_same_as(image->nodes) &&
+                              image_->feature_level == image->feature_level;
   image_ = std::move(image);
   divergence_.published(image_->position, image_->hash());
   if (active() && !has_same_nodes) follow_nodes(now_ms);
@@ -94,10 +98,12 @@ void ClusterCore::follow_nodes(std::int64_t now_ms) {
     if (gone) forget_health(each.first);
     return gone;
   });
-  std::erase_if(view_.lost_since,
-                [this](const auto& each) { return !image_->find_node(each.first); });
+  const auto is_removed = [this](const auto& each) { return !image_->find_node(each.first); };
+  std::erase_if(view_.lost_since, is_removed);
+  std::erase_if(contacts_, is_removed);
   std::vector<NodeId> expired;
   for (const NodeRecord& node : image_->nodes) {
+    contacts_.try_emplace(node.id, Contact{now_ms});
     if (!node.alive) {
       if (const auto ended = sessions_.extract(node.id)) {
         unrest_ms_ = now_ms;
@@ -114,6 +120,7 @@ void ClusterCore::follow_nodes(std::int64_t now_ms) {
     if (session.incarnation == node.incarnation) continue;
     session = {
         .incarnation = node.incarnation, .until_ms = now_ms + options_.session_ms, .health = {}};
+    contacts_[node.id] = {now_ms};
     forget_health(node.id);
     unrest_ms_ = now_ms;
   }
@@ -168,6 +175,7 @@ bool ClusterCore::heartbeat(NodeId node, std::uint64_t incarnation, NodeHealth h
                             std::int64_t now_ms) {
   if (!active()) return false;
   const auto record = image_->find_node(node);
+  if (record) contacts_[node].heard_ms = now_ms;
   if (!record || record->incarnation != incarnation) return false;
   if (!record->alive) {
     if (!health.stopping) propose(NodeFoundCommand{node, incarnation}, now_ms);
@@ -188,7 +196,20 @@ bool ClusterCore::heartbeat(NodeId node, std::uint64_t incarnation, NodeHealth h
   if (other_damage) follow_damage(node, session.health.damaged, now_ms);
   compare(node, session.health);
   judge(node, session.health, now_ms);
+  record_distances(node, session.health.observations, now_ms);
   return tried_.empty() || !is_open(tag_of(NodeLostCommand{node, incarnation}));
+}
+
+void ClusterCore::record_distances(NodeId node, const Observations& observations,
+                                   std::int64_t now_ms) {
+  RecordDistancesCommand command{node};
+  for (const PeerObservation& peer : observations.peers) {
+    if (peer.fastest_ms != kNotMeasured &&
+        is_new_distance(*image_, node, peer.node, peer.fastest_ms) &&
+        image_->find_node(peer.node)->incarnation == peer.incarnation)
+      command.pings.push_back({peer.node, peer.fastest_ms});
+  }
+  if (!command.pings.empty()) propose(std::move(command), now_ms);
 }
 
 void ClusterCore::compare(NodeId node, const NodeHealth& health) {
@@ -363,18 +384,39 @@ Result<RaiseFeatureLevelCommand> ClusterCore::plan_upgrade() const {
   return raise;
 }
 
-// If most voters had really failed, this node could not commit their expiry anyway.
-bool ClusterCore::doubts_itself(std::int64_t now_ms) const {
-  const auto is_silent = [&](NodeId voter) {
-    const auto session = sessions_.find(voter);
-    return voter != options_.self && session != sessions_.end() &&
-           !session->second.health.stopping &&
-           (session->second.closed ||
-            verdicts_.silent_ms(voter, now_ms) >= options_.session_ms / 2);
-  };
-  if (static_cast<std::size_t>(std::ranges::count_if(voters_, is_silent)) * 2 > voters_.size())
-    return true;
-  return verdicts_.is_deaf(options_.self, now_ms);
+void ClusterCore::probe_answered(NodeId node, std::int64_t now_ms) {
+  if (contacts_.contains(node)) contacts_[node].answers_until_ms = now_ms + 2 * options_.session_ms;
+}
+
+bool ClusterCore::is_silent(NodeId node, std::int64_t now_ms) const {
+  return node != options_.self && contacts_.contains(node) &&
+         now_ms - contacts_.at(node).heard_ms >= options_.session_ms / 2;
+}
+
+bool ClusterCore::is_unheard(NodeId node, std::int64_t now_ms) const {
+  constexpr std::uint32_t kPingInFlightMs = 300;
+  if (!is_silent(node, now_ms)) return false;
+  if (!sessions_.contains(node)) return now_ms < contacts_.at(node).answers_until_ms;
+  const auto own = sessions_.find(options_.self);
+  const PeerObservation* const seen =
+      own == sessions_.end() ? nullptr
+                             : own->second.health.observations.find(*image_->find_node(node));
+  return seen != nullptr && seen->has_responded && seen->silent_ms < kPingInFlightMs;
+}
+
+bool ClusterCore::doubts_itself(std::int64_t overdue_ms, std::int64_t now_ms) const {
+  std::ptrdiff_t silent_voters = 0, unheard = 0, heard = 0;
+  for (const auto& [node, contact] : contacts_) {
+    const bool is_closed = sessions_.contains(node) && sessions_.at(node).closed;
+    silent_voters +=
+        (is_closed || is_silent(node, now_ms)) && std::ranges::contains(voters_, node) ? 1 : 0;
+    unheard += is_unheard(node, now_ms) ? 1 : 0;
+    heard += node != options_.self && !is_silent(node, now_ms) ? 1 : 0;
+  }
+  // If most voters had really failed, this node could not commit an expiry anyway. In the other
+  // case, a session has to expire after all if no node takes over.
+  return silent_voters * 2 > std::ssize(voters_) ||
+         (unheard > 1 && unheard > heard && overdue_ms <= 3 * options_.session_ms);
 }
 
 // The pause outlasts this node's term, so that the role does not circulate if no node is better.
@@ -395,7 +437,7 @@ void ClusterCore::expire_sessions(std::int64_t now_ms) {
     const bool lasts =
         now_ms < session.until_ms || (!session.closed && now_ms < inherited_until_ms_);
     if (node == options_.self || (lasts && !leaves)) continue;
-    if (!session.health.stopping && doubts_itself(now_ms)) {
+    if (!session.health.stopping && doubts_itself(now_ms - session.until_ms, now_ms)) {
       resign(now_ms);
       continue;
     }
@@ -405,7 +447,14 @@ void ClusterCore::expire_sessions(std::int64_t now_ms) {
       // starting.
       if (!view_.starting.empty()) move_mains(node, with_starting(view_.ailing), now_ms);
     }
-    propose(NodeLostCommand{node, session.incarnation}, now_ms);
+    // After a power cut, the order of the expiries must not decide which replicas stay eligible.
+    NodeLostCommand loss{node, session.incarnation};
+    for (const auto& [other, its] : sessions_) {
+      if (other != node && other != options_.self &&
+          its.until_ms < now_ms + (options_.session_ms / 2))
+        loss.failing.push_back(other);
+    }
+    propose(std::move(loss), now_ms);
   }
 }
 
@@ -499,7 +548,7 @@ void ClusterCore::report_failed_fetches(const FailedFetches& failed, std::int64_
     }
     for (const auto& [follower, count] : counts) {
       if (2 * count > std::min(shared[follower], kMaxReportedPartitions))
-        verdicts_.fetches_fail(follower, main, shared.size(), now_ms);
+        verdicts_.fetches_fail(follower, main, now_ms);
     }
   }
 }
@@ -515,13 +564,17 @@ void ClusterCore::replace_if_unreachable(TopicId topic, const PartitionRecord& p
     suspect.main_epoch = partition.main_epoch;
     suspect.since = image_->position;
   }
+  const auto is_online = [this](NodeId node) { return sessions_.contains(node); };
+  const std::size_t others =
+      partition.in_sync.size() - 1 +
+      static_cast<std::size_t>(std::ranges::count_if(partition.eligible, is_online));
   std::size_t failing = 0;
   NodeId successor = 0;
   for (const NodeId node : reporters) {
     if (node == partition.main || sessions_.at(node).health.version < suspect.since) continue;
-    // A main whose replica is corrupt, or is the only complete one, has another reason to reject.
-    if (partition.in_sync.size() + partition.eligible.size() > 1 &&
-        !view_.is_damaged(partition.partition_id, partition.main))
+    // A main whose replica is corrupt, or is the only complete one online, has another reason to
+    // reject.
+    if (others > 0 && !view_.is_damaged(partition.partition_id, partition.main))
       ++failed[partition.main][node];
     // The main removes such followers from the in-sync set before they report it.
     if (!holds(partition.in_sync, node) && !holds(partition.eligible, node)) continue;
@@ -530,10 +583,6 @@ void ClusterCore::replace_if_unreachable(TopicId topic, const PartitionRecord& p
     const bool better = successor == 0 || (damaged(successor) && !damaged(node));
     if (better && view_.is_well(*image_, node)) successor = node;
   }
-  const auto is_online = [this](NodeId node) { return sessions_.contains(node); };
-  const std::size_t others =
-      partition.in_sync.size() - 1 +
-      static_cast<std::size_t>(std::ranges::count_if(partition.eligible, is_online));
   if (failing * 2 <= others || successor == 0) return;
   if (now_ms < suspect.replaced_ms + kReplaceAgainMs) return;
   suspect.replaced_ms = now_ms;

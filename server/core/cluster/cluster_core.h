@@ -39,7 +39,7 @@ struct NodeHealth {
   DiskUse disks{};
   std::vector<PartitionId> unready_indexes{};
   bool holds_upgrade = false;
-  std::optional<Observations> observations{};
+  Observations observations{};
 };
 
 struct ClusterOptions {
@@ -57,7 +57,8 @@ struct ClusterAction {
 
 class ClusterCore {
  public:
-  explicit ClusterCore(ClusterOptions options) : options_(options), verdicts_(failure_timeout()) {}
+  explicit ClusterCore(ClusterOptions options)
+      : options_(options), verdicts_(options.self, failure_timeout()) {}
 
   // This node has become the controller: every node begins with a whole session. What was open
   // before is forgotten.
@@ -76,6 +77,8 @@ class ClusterCore {
   // Shortens the session only if `connection` carried the latest heartbeat. A node closes others
   // when it no longer needs them, such as the one over which it joined.
   void connection_closed(NodeId node, std::int64_t now_ms, std::uint64_t connection = 0);
+  // The registered incarnation of an offline node has responded to a probe.
+  void probe_answered(NodeId node, std::int64_t now_ms);
   // `responses` counts the Raft responses of each other member of the group.
   void raft_seen(std::vector<NodeId> voters, const std::map<NodeId, std::uint32_t>& responses,
                  std::int64_t now_ms);
@@ -89,6 +92,11 @@ class ClusterCore {
   // Returns true if another node should become the controller now, because this one is demoted or
   // is probably the reason why most heartbeats are missing.
   bool take_resignation() { return std::exchange(resigns_, false); }
+
+  // Returns whether the node has sent no heartbeat for half a session.
+  bool is_silent(NodeId node, std::int64_t now_ms) const;
+  // Returns whether it is silent, although it responds to this node's pings or probes.
+  bool is_unheard(NodeId node, std::int64_t now_ms) const;
 
   // Returns the command that raises the feature level to that of the newest node, even if nodes
   // hold it. Fails with kUnsupportedVersion if a node is offline or older, and with kNoController
@@ -116,6 +124,10 @@ class ClusterCore {
     NodeHealth health;
     bool closed = false;  // the connection of its latest heartbeat
   };
+  struct Contact {
+    std::int64_t heard_ms = 0;          // of any incarnation, with or without a session
+    std::int64_t answers_until_ms = 0;  // after a probe
+  };
   // A partition whose main is said not to answer.
   struct Suspect {
     MainEpoch main_epoch = 0;
@@ -134,11 +146,12 @@ class ClusterCore {
   void follow_nodes(std::int64_t now_ms);
   void follow_verdicts(std::int64_t now_ms);
   void update_ailing(std::int64_t now_ms);
-  bool doubts_itself(std::int64_t now_ms) const;
+  bool doubts_itself(std::int64_t overdue_ms, std::int64_t now_ms) const;
   void resign(std::int64_t now_ms);
   void forget_health(NodeId node);
   void compare(NodeId node, const NodeHealth& health);
   void judge(NodeId node, const NodeHealth& health, std::int64_t now_ms);
+  void record_distances(NodeId node, const Observations& observations, std::int64_t now_ms);
   void raise_feature_level(std::int64_t now_ms);
   void expire_sessions(std::int64_t now_ms);
   void move_mains_from_ailing(std::int64_t now_ms);
@@ -169,6 +182,7 @@ class ClusterCore {
   Unsettled unsettled_;
   Balancer balancer_;
   std::map<NodeId, Session> sessions_;  // of the nodes that are alive in the image
+  std::map<NodeId, Contact> contacts_;  // of all nodes of the image
   std::map<PartitionId, std::int64_t> index_elections_ms_;  // those of the last minute
   std::map<PartitionId, Suspect> suspects_;
   std::map<std::string, Tried> tried_;  // at most limits::kMaxClusterActions open, and refused ones

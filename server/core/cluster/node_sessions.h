@@ -33,13 +33,13 @@ struct NodeReport {
   std::uint64_t expired = 0;
   std::optional<MeasuredLoad> load;
   FeatureLevel feature_level = kSupportedFeatureLevel;
-  std::string server_version{};  // empty before 0.3.0
+  std::string server_version{};
   std::uint64_t connection = 0;  // on which the report arrived; set by the receiver
   Problems disk_problems{};      // results of node_problem()
   std::uint32_t unavailable = 0;
   std::vector<PartitionId> unready_indexes{}, failing_indexes{};
   bool holds_upgrade = false;
-  std::optional<Observations> observations{};  // empty before 0.7.0
+  Observations observations{};
 };
 
 class NodeSessions {

@@ -28,7 +28,7 @@ inline constexpr ProblemKind kNodeOffline{
 inline constexpr ProblemKind kNodeUnreachable{
     .code = "node_unreachable",
     .meaning =
-        "A node sends heartbeats, but most other nodes cannot exchange requests or Raft messages with it.",
+        "A node sends heartbeats, but other nodes cannot exchange requests or Raft messages with it. If a single link is broken, one of its ends gets this verdict.",
     .remedy =
         "Check the node's firewall, its advertised address in DNS, and the MTU of its network. The verdict ends automatically after it has recovered.",
     .origin = ProblemOrigin::kCluster,
@@ -50,7 +50,7 @@ inline constexpr ProblemKind kNodeUnstable{
     .is_error = true};
 inline constexpr ProblemKind kLinkFailing{
     .code = "link_failing",
-    .meaning = "One node cannot reach another one, and it is not known which of them is at fault.",
+    .meaning = "One node cannot reach another one, and neither of them has a verdict.",
     .remedy = "Check the network and the firewalls between the two nodes.",
     .origin = ProblemOrigin::kCluster};
 inline constexpr ProblemKind kConnectionsFailing{
@@ -287,7 +287,7 @@ inline constexpr ProblemKind kMessagesDiscarded{
     .code = "messages_discarded",
     .meaning = "Failovers have discarded acknowledged messages.",
     .remedy =
-        "To prevent this, produce with acks quorum or set min-acks to quorum, and do not use async topics. If a disk was outdated, raise replica-wait-ms. andyx-cli topic describe counts the messages, and the main's log has their offsets. When you have dealt with the loss, run andyx-cli problems accept messages_discarded.",
+        "To prevent this, produce with acks quorum or set min-acks to quorum, and do not use async topics. andyx-cli topic describe counts the messages, and the main's log has their offsets. When you have dealt with the loss, run andyx-cli problems accept messages_discarded.",
     .origin = ProblemOrigin::kCluster,
     .is_loss = true};
 inline constexpr ProblemKind kMessagesGivenUp{
@@ -436,7 +436,7 @@ inline constexpr ProblemKind kReplicaAwaited{
     .meaning =
         "A partition is unavailable, because its main (leader) has restarted and waits for another replica to rule out that its disk is outdated.",
     .remedy =
-        "Start the awaited node before replica-wait-ms has passed, because the main then continues without the messages that only that node has. To end the wait earlier, run andyx-cli cluster elect TOPIC PARTITION --to MAIN --accept-data-loss for each partition.",
+        "The main waits until the awaited node returns, or until you give that node up with andyx-cli cluster replace NODE --accept-data-loss. That loses messages only if the disk of the main is outdated.",
     .is_error = true,
     .limits = {3'000, 3'000}};
 inline constexpr ProblemKind kMoveStalled{
@@ -468,6 +468,12 @@ inline constexpr ProblemKind kMetadataStoreFailing{
     .remedy = "Check the database, its log, and the network between it and the node.",
     .is_error = true,
     .is_logged = false};
+inline constexpr ProblemKind kClockUnconfirmed{
+    .code = "clock_unconfirmed",
+    .meaning =
+        "No other node has confirmed the clock of a node since its start, so it rejects writes that store the time, and expires nothing.",
+    .remedy = "Start another node, and correct any clock that is wrong.",
+    .is_error = true};
 inline constexpr ProblemKind kWrongClock{
     .code = "wrong_clock",
     .meaning = "The clock of a node disagrees with the other nodes.",
@@ -567,11 +573,6 @@ inline constexpr ProblemKind kClusterSecretKept{
     .meaning =
         "A node has accepted a previous cluster secret for longer than cluster-secret-grace-ms, so the rotation is not finished.",
     .remedy = "When every node has the new secret, delete or empty previous-cluster-secret-file."};
-inline constexpr ProblemKind kJoinMissing{
-    .code = "join_missing",
-    .meaning =
-        "A node of a cluster on several machines has no join list. If it lost its disk, it would create a second cluster and acknowledge writes there.",
-    .remedy = "Set join on this node to the addresses of the metadata nodes, and restart it."};
 inline constexpr ProblemKind kKafkaPortTaken{
     .code = "kafka_port_taken",
     .meaning = "A node does not accept Kafka clients, because its default port was in use.",
@@ -710,6 +711,7 @@ inline constexpr std::array kAll{&kNoController,
                                  &kErasureFailed,
                                  &kDiskMoveStalled,
                                  &kMetadataStoreFailing,
+                                 &kClockUnconfirmed,
                                  &kWrongClock,
                                  &kLimitNearlyReached,
                                  &kIgnoredConfiguration,
@@ -728,7 +730,6 @@ inline constexpr std::array kAll{&kNoController,
                                  &kClusterSecretUnusable,
                                  &kClusterSecretMismatch,
                                  &kClusterSecretKept,
-                                 &kJoinMissing,
                                  &kZoneMissing,
                                  &kKafkaPortTaken,
                                  &kMirrorGap,

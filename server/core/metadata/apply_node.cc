@@ -7,6 +7,7 @@
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/metadata/deleted_topics.h"
+#include "server/core/metadata/distances.h"
 #include "server/core/metadata/given_up.h"
 #include "server/core/metadata/key_versions.h"
 #include "server/core/metadata/lineage.h"
@@ -21,6 +22,16 @@
 namespace andyx::server {
 namespace {
 
+// Returns whether the node has every committed message, and no running replica can prove that.
+bool is_last_member(const ReplicationRecord& record, NodeId node) {
+  const auto is_member = [&record](NodeId id) {
+    return record.is_in_sync(id) || record.is_eligible(id);
+  };
+  return is_member(node) && std::ranges::none_of(record.replicas, [&](const ReplicaMember& other) {
+           return other.node != node && other.alive && is_member(other.node);
+         });
+}
+
 // A new incarnation leads its partitions under a new main epoch (design, "Changing the main"): what
 // the old one may still have had in memory can never be taken for what the new one writes. One that
 // lost what was durable leaves the in-sync sets; but not where a partition lives on it alone, by
@@ -28,6 +39,10 @@ namespace {
 void take_incarnation(Image& image, const RegisterNodeCommand& command, bool outdated,
                       TimeUs time_us) {
   const NodeId node = command.node_id;
+  const bool needs_proof = follows_rule(image, ReplayRule::kUnprovedKeyVersionsAreSkipped);
+  const bool skips_everywhere = needs_proof && command.cold_start_us != 0;
+  // No clock is confirmed yet. A majority reports such a start, so the latest time is late enough.
+  if (skips_everywhere) note_cold_start(image, std::max(time_us, command.cold_start_us));
   std::map<TopicId, TimeUs> older_states;
   const auto lives_here_alone = [&image, node](const Topic& topic,
                                                const ReplicationRecord& record) {
@@ -41,9 +56,10 @@ void take_incarnation(Image& image, const RegisterNodeCommand& command, bool out
   change_partitions(image, node, [&](const Topic& topic, ReplicationRecord& record) {
     const bool is_complete = command.intact && !outdated;
     const bool intact = is_complete || lives_here_alone(topic, record);
-    if (topic.effective.key_index && intact) {
+    if (topic.effective.key_index && intact && !skips_everywhere) {
+      const bool may_be_older = !is_complete || (needs_proof && is_last_member(record, node));
       TimeUs& until_us = older_states[topic.id];
-      until_us = std::max(until_us, is_complete ? command.copied_back_us : time_us);
+      until_us = std::max(until_us, may_be_older ? time_us : command.cold_start_us);
     }
     node_registered(record, node, command.incarnation, intact);
   });
@@ -222,6 +238,9 @@ Outcome RegisterNodeCommand::apply(Image& image, TimeUs time_us) const {
   if (known) {
     node.draining = known->draining;
     node.demoted_by_operator = known->demoted_by_operator;
+    if (known->verdict == NodeVerdict::kSlow &&
+        follows_rule(image, ReplayRule::kSlowVerdictOutlastsRestart))
+      node.verdict = known->verdict;
   }
   if (known && known->incarnation == node.incarnation) {
     node.verdict = known->verdict;
@@ -263,6 +282,7 @@ Outcome RemoveNodeCommand::apply(Image& image, TimeUs) const {
   }
   remember_removed_node(image, *image.find_node(node_id));
   image.nodes.erase(node_id);
+  forget_unused_distances(image);
   return {};
 }
 

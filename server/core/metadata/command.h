@@ -54,9 +54,9 @@ struct RegisterNodeCommand {
   // The incarnations of the data directory's latest starts, oldest first. They show whether the
   // directory is older than the node's last registered start.
   std::vector<std::uint64_t> starts{};
-  bool empty = false;         // the data directory is new, and may replace a lost one
-  bool new_peer = false;      // it has no Raft store, so it needs a peer_life that was never used
-  TimeUs copied_back_us = 0;  // when the directory last turned out to be a copy; see key_versions.h
+  bool empty = false;        // the data directory is new, and may replace a lost one
+  bool new_peer = false;     // it has no Raft store, so it needs a peer_life that was never used
+  TimeUs cold_start_us = 0;  // when it started, if it found no controller; see key_versions.h
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 // Sets the zone of a node that registered before the cluster supported zones. Only old logs have
@@ -96,6 +96,8 @@ struct NodeLostCommand {
   // Elects the in-sync replica that leads the fewest partitions instead of the first one. Only
   // old entries lack it.
   bool spreads_mains = false;
+  // Other nodes whose sessions are about to end; see session_lost(). Empty below feature level 6.
+  std::vector<NodeId> failing{};
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 struct NodeFoundCommand {
@@ -568,6 +570,17 @@ struct DemoteNodeCommand {
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
+struct MeasuredPing {
+  NodeId to = 0;
+  std::uint32_t ms = 0;
+};
+// Stores the fastest pings of a node as the distances between zones (distances.h).
+struct RecordDistancesCommand {
+  NodeId node_id = 0;
+  std::vector<MeasuredPing> pings{};
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
 // These three fail with kSchemaConflict if the registry is no longer as it was checked.
 struct RegisterSchemaCommand {
   SubjectRevision checked{};
@@ -609,7 +622,8 @@ struct Command
             SetClientQuotasCommand, LoseReplicaCommand, ChangePartitionsCommand,
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
             ConfigureSubjectCommand, SalvageTopicCommand, MuteProblemsCommand, NoteOutputsCommand,
-            JudgeNodeCommand, DemoteNodeCommand, NoteAcksMainCommand, NoteGivenUpCommand> {
+            JudgeNodeCommand, DemoteNodeCommand, NoteAcksMainCommand, NoteGivenUpCommand,
+            RecordDistancesCommand> {
   using OneOf::OneOf;
 };
 
@@ -631,7 +645,7 @@ struct Wish
             RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
             ConfigureSubjectCommand, CatchUpProposal, SalvageTopicCommand, MuteProblemsCommand,
             NoteOutputsCommand, JudgeNodeCommand, DemoteNodeCommand, NoteAcksMainCommand,
-            NoteGivenUpCommand> {
+            NoteGivenUpCommand, RecordDistancesCommand> {
   using OneOf::OneOf;
 };
 

@@ -43,6 +43,7 @@ metadata_core_sources = files(
   'node_loads.cc',
   'output_sources.cc',
   'demotion.cc',
+  'distances.cc',
   'partition_list.cc',
   'partition_replication.cc',
   'placement.cc',

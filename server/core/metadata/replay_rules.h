@@ -38,6 +38,10 @@ enum class ReplayRule : std::uint32_t {
   kReplicasLeaveTogether = 5,
   kGivenUpReplicasAreRecorded = 5,
   kLostKeyVersionsAreSkipped = 5,
+
+  kUnprovedKeyVersionsAreSkipped = 6,
+  kMainReleasesEligible = 6,
+  kSlowVerdictOutlastsRestart = 6,
 };
 
 inline bool follows_rule(const Image& image, ReplayRule rule) {

@@ -8,6 +8,7 @@
 
 #include "server/core/cluster/cluster_core.h"
 #include "server/metadata/controller_core.h"
+#include "tests/server/core/cluster/observing.h"
 
 namespace andyx::server::test {
 
@@ -58,13 +59,15 @@ class ModelCluster {
 
   void run_for(std::int64_t ms) {
     for (const std::int64_t end = now_ms_ + ms; now_ms_ < end; now_ms_ += 50) {
+      const auto ring = now_ms_ % 300 == 0 ? std::optional(ObserverRing(*image_)) : std::nullopt;
       for (const NodeRecord& node : image_->nodes) {
-        if (now_ms_ % 300 != 0 || stopped_.contains(node.id)) continue;
+        if (!ring || stopped_.contains(node.id)) continue;
         NodeHealth health;
         health.version = image_->position;
         health.image_hash = image_->hash();
         health.load.emplace();
         health.feature_level = kSupportedFeatureLevel;
+        health.observations.peers = reached_peers(*image_, *ring, node.id);
         cluster_.heartbeat(node.id, node.incarnation, std::move(health), now_ms_);
       }
       cluster_.tick(now_ms_);

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "server/core/cluster/cluster_core.h"
+#include "tests/server/core/cluster/observing.h"
 #include "tests/server/core/metadata/cluster_history.h"
 
 namespace andyx::server::test {
@@ -23,6 +24,8 @@ class RunningCore {
     NodeHealth says = health[node];
     if (says.version == 0) says.version = cluster.image().position;
     if (says.image_hash == 0) says.image_hash = cluster.image().hash();
+    if (says.observations.peers.empty())
+      says.observations.peers = reached_peers(cluster.image(), ObserverRing(cluster.image()), node);
     core.heartbeat(node, cluster.incarnation(node), says, now);
   }
 

@@ -5,35 +5,63 @@
 #include "server/core/cluster/cluster_status.h"
 #include "server/core/cluster/loss_meter.h"
 #include "server/core/cluster/safe_to_stop.h"
+#include "server/core/metadata/distances.h"
 #include "tests/server/core/cluster/running_core.h"
 
 namespace andyx::server::test {
 namespace {
 
+using Nodes = std::set<NodeId>;
+constexpr auto kSilence = &PeerObservation::silent_ms, kDelay = &PeerObservation::delay_ms;
+
 // Node 1 is the controller. All nodes observe each other, and find nothing at first.
 struct ObservedCluster : RunningCore {
-  explicit ObservedCluster(NodeId nodes = 3) : RunningCore(nodes) {
+  // `zones` is empty, or has a letter for each node.
+  explicit ObservedCluster(NodeId nodes = 3, std::string_view zones = {},
+                           FeatureLevel level = kSupportedFeatureLevel)
+      : RunningCore(nodes) {
     for (NodeId node = 1; node <= nodes; ++node) {
-      health[node].feature_level = kOldestServedLevel;
-      health[node].observations = Observations{.commit_ms = 2, .has_recent_commit = true};
-      for (const NodeId peer : ObserverRing(cluster.image()).observed_by(node))
-        health[node].observations->peers.push_back({peer, cluster.incarnation(peer), true});
+      health[node].feature_level = level;
+      if (!zones.empty()) request(SetNodeZoneCommand{node, 1, std::string(1, zones[node - 1])});
     }
     run(600);
+    REQUIRE(cluster.image().feature_level == level);
+    for (NodeId node = 1; node <= nodes; ++node) {
+      health[node].observations = {.commit_ms = 2, .has_recent_commit = true};
+      for (const NodeId peer : ObserverRing(cluster.image()).observed_by(node))
+        health[node].observations.peers.push_back({peer, cluster.incarnation(peer), true});
+    }
     REQUIRE(cluster.create("orders", 2 * nodes, 3).status);
     publish();
     run(6'000);
-    REQUIRE(cluster.image().feature_level == kOldestServedLevel);
   }
 
   PeerObservation& link(NodeId from, NodeId to) {
-    return *std::ranges::find(health[from].observations->peers, to, &PeerObservation::node);
+    return *std::ranges::find(health[from].observations.peers, to, &PeerObservation::node);
   }
   void set_silence(NodeId node, std::uint32_t ms) {
     for (const NodeId observer : ObserverRing(cluster.image()).observers_of(node))
       link(observer, node).silent_ms = ms;
   }
-  void set_commit_ms(NodeId node, std::uint32_t ms) { health[node].observations->commit_ms = ms; }
+  // Changes both directions of the observed links between two sets of nodes.
+  void set_links(const Nodes& some, const Nodes& others, std::uint32_t PeerObservation::* measure,
+                 std::uint32_t value) {
+    for (auto& [node, says] : health) {
+      for (PeerObservation& peer : says.observations.peers) {
+        if ((some.contains(node) && others.contains(peer.node)) ||
+            (others.contains(node) && some.contains(peer.node)))
+          peer.*measure = value;
+      }
+    }
+  }
+  Nodes demoted() const {
+    Nodes nodes;
+    for (const NodeRecord& node : cluster.image().nodes) {
+      if (node.is_demoted()) nodes.insert(node.id);
+    }
+    return nodes;
+  }
+  void set_commit_ms(NodeId node, std::uint32_t ms) { health[node].observations.commit_ms = ms; }
   void request(const Wish& wish) {
     REQUIRE(cluster.wish(wish).status);
     publish();
@@ -108,14 +136,155 @@ TEST_CASE("the mains of an unreachable node move to followers that it has alread
   CHECK(running.mains(3) == 0);
 }
 
-TEST_CASE("one failing link demotes nobody") {
-  ObservedCluster running;
-  running.link(2, 3).silent_ms = running.link(3, 2).silent_ms = 60'000;
-  running.link(2, 3).delay_ms = 60'000;
+TEST_CASE("one failing link demotes one end after a wait, but not the controller") {
+  for (const NodeId other : {1, 2}) {
+    ObservedCluster running;
+    running.set_links({3}, {other}, kSilence, 60'000);
+    running.run(4'500);
+    CHECK(running.demoted().empty());
+    CHECK(running.codes() == Codes{"link_failing", "link_failing"});
+    CHECK_FALSE(running.is_safe_to_stop(3 - other));
+    running.run(60'000);
+    CHECK(running.demoted() == Nodes{3});
+    CHECK(running.codes() == Codes{"node_unreachable"});
+    CHECK(running.count("node 3 is healthy") == 0);
+  }
+}
+
+TEST_CASE("the verdict does not depend on the order in which the links of a node go bad") {
+  for (const auto measure : {kSilence, kDelay}) {
+    for (const auto [sick, first, second] :
+         {std::array<NodeId, 3>{1, 2, 3}, {2, 3, 1}, {2, 1, 3}}) {
+      for (const std::int64_t gap_ms : {900, 20'000}) {
+        ObservedCluster running;
+        running.set_links({sick}, {first}, measure, 2'000);
+        running.run(gap_ms);
+        running.set_links({sick}, {second}, measure, 2'000);
+        running.run(measure == kSilence ? 900 : 12'000);
+        CHECK(running.demoted() == Nodes{sick});
+        CHECK(running.codes().size() == 1);
+      }
+    }
+  }
+}
+
+TEST_CASE("the nodes of a slow zone are demoted, whatever their ids are") {
+  for (const std::string_view zones : {"abcabc", "aabbcc", "aaaaabbbbbccccc"}) {
+    const auto size = static_cast<NodeId>(zones.size());
+    ObservedCluster running(size, zones);
+    Nodes slow, others;
+    for (NodeId node = 1; node <= size; ++node)
+      (zones[node - 1] == 'b' ? slow : others).insert(node);
+    running.set_links(slow, others, kDelay, 400);
+    running.run(12'000);
+    CHECK(running.demoted() == slow);
+    CHECK(running.codes() == Codes(slow.size(), "node_slow"));
+  }
+}
+
+TEST_CASE("a broken link between two zones demotes one, and its repair blames no other node") {
+  ObservedCluster running(6, "abcabc");
+  running.set_links({2, 5}, {3, 6}, kSilence, 2'000);
+  running.run(6'000);
+  CHECK(running.demoted() == Nodes{3, 6});
+  running.set_links({2}, {3, 6}, kSilence, 0);
+  running.run(3'000);
+  CHECK(running.demoted() == Nodes{3, 6});
+  running.set_links({5}, {3, 6}, kSilence, 0);
+  running.run(16'000);
+  CHECK(running.demoted().empty());
+}
+
+TEST_CASE("slow links that only half of the nodes explain are overload") {
+  ObservedCluster running(6);
+  running.set_links({1, 2, 3}, {1, 2, 3, 4, 5, 6}, kDelay, 400);
   running.run(60'000);
-  CHECK(running.core.view().ailing.empty());
-  CHECK(running.codes() == Codes{"link_failing", "link_failing"});
-  CHECK_FALSE(running.is_safe_to_stop(1));
+  CHECK(running.codes().empty());
+}
+
+TEST_CASE("an unreachable node takes the place of a slow one") {
+  ObservedCluster running;
+  running.set_commit_ms(2, 900);
+  running.run(12'000);
+  CHECK(running.demoted() == Nodes{2});
+  running.set_silence(3, 2'000);
+  running.run(900);
+  CHECK(running.demoted() == Nodes{3});
+  CHECK(running.codes() == Codes{"node_slow", "node_unreachable"});
+}
+
+TEST_CASE("a slow node stays demoted through its own restart and the absence of an observer") {
+  ObservedCluster running;
+  running.set_links({3}, {1, 2}, kDelay, 300);
+  running.run(12'000);
+  running.link(1, 3).incarnation = running.link(2, 3).incarnation = 2;
+  running.restart(3);
+  running.run(60'000);
+  running.beating.erase(2);
+  running.run(60'000);
+  CHECK(running.verdict(3) == NodeVerdict::kSlow);
+  CHECK(running.count("node 3 is healthy") == 0);
+  running.set_links({3}, {1, 2}, kDelay, 0);
+  running.run(16'000);
+  CHECK(running.verdict(3) == NodeVerdict::kHealthy);
+}
+
+TEST_CASE("the distance between two zones only falls, and ends with their last node") {
+  ObservedCluster running(4, "abcb");
+  const auto distance = [&](NodeId from, NodeId to) {
+    return distance_ms(running.cluster.image(), from, to);
+  };
+  CHECK_FALSE(distance(1, 2));
+  for (const auto [ping_ms, stored_ms] : {std::pair(200U, 200U), {400U, 200U}, {150U, 150U}}) {
+    running.link(1, 2).fastest_ms = ping_ms;
+    running.run(600);
+    CHECK(distance(4, 1) == stored_ms);
+  }
+  CHECK(running.count("distances") == 2);
+
+  REQUIRE(running.cluster.add_node(5).status);
+  running.request(RecordDistancesCommand{5, {{1, 7}}});
+  CHECK(distance(1, 5) == 7U);
+  running.request(RemoveNodeCommand{5});
+  REQUIRE(running.cluster
+              .apply(RegisterNodeCommand{.node_id = 5,
+                                         .disk_id = {2, 5},
+                                         .incarnation = 1,
+                                         .host = "far",
+                                         .port = 6540,
+                                         .feature_level = kSupportedFeatureLevel})
+              .status);
+  CHECK_FALSE(distance(1, 5));
+}
+
+TEST_CASE("during an upgrade, no distance is stored, and a restart ends a verdict") {
+  ObservedCluster running(3, {}, kOldestServedLevel);
+  running.link(1, 2).fastest_ms = 1;
+  running.set_commit_ms(3, 900);
+  running.run(12'000);
+  CHECK(running.count("distances") == 0);
+  CHECK_FALSE(running.cluster.wish(RecordDistancesCommand{1, {{2, 1}}}).status);
+  CHECK(running.verdict(3) == NodeVerdict::kSlow);
+  running.restart(3);
+  CHECK(running.verdict(3) == NodeVerdict::kHealthy);
+}
+
+TEST_CASE("a disk is compared only with those that write about as much") {
+  ObservedCluster running(6);
+  for (NodeId node = 1; node <= 6; ++node) {
+    running.health[node].observations.recent_bytes = node > 3 ? 1'000 : 600;
+    running.set_commit_ms(node, node > 3 ? 900 : 2);
+  }
+  SUBCASE("three nodes share a hot partition") {}
+  SUBCASE("one node has a hot partition") {
+    running.health[6].observations.recent_bytes = 3'000;
+    for (const NodeId node : {4, 5}) running.set_commit_ms(node, 2);
+  }
+  running.run(30'000);
+  CHECK(running.codes().empty());
+  running.set_commit_ms(2, 900);
+  running.run(9'000);
+  CHECK(running.demoted() == Nodes{2});
 }
 
 TEST_CASE("a node that has been offline is not unreachable while its peers reconnect") {
@@ -144,7 +313,7 @@ TEST_CASE("fetches that fail count although pings succeed") {
 
 TEST_CASE("a voter counts only while Raft reaches it") {
   ObservedCluster running;
-  for (std::uint32_t round = 1; round <= 6; ++round) {
+  for (std::uint32_t round = 1; round <= 16; ++round) {
     running.core.raft_seen({1, 2, 3}, {{2, round}, {3, 7}}, running.now);
     running.run(500);
   }
@@ -198,7 +367,7 @@ TEST_CASE("a disk that stalls half of the time is slow, and one that keeps hangi
 TEST_CASE("an old slow commit of an idle node is no evidence") {
   ObservedCluster running;
   running.set_commit_ms(3, 900);
-  running.health[3].observations->has_recent_commit = false;
+  running.health[3].observations.has_recent_commit = false;
   running.run(60'000);
   CHECK(running.codes().empty());
 }
@@ -261,7 +430,7 @@ TEST_CASE("a node that has restarted is starting until its observers have reache
 TEST_CASE(
     "a node with a new address is starting, but not sick, while clients may have the old one") {
   ObservedCluster running;
-  running.health[3].observations->has_new_address = true;
+  running.health[3].observations.has_new_address = true;
   running.link(1, 3).incarnation = running.link(2, 3).incarnation = 2;
   running.restart(3);
   running.run(29'000);
@@ -270,7 +439,7 @@ TEST_CASE(
   CHECK(running.codes().empty());
   CHECK(running.mains(3) == 0);
   CHECK_FALSE(running.is_safe_to_stop(2));
-  running.health[3].observations->has_new_address = false;
+  running.health[3].observations.has_new_address = false;
   running.run(30'000);
   CHECK(running.is_safe_to_stop(2));
   CHECK(running.mains(3) == 2);
@@ -327,6 +496,32 @@ TEST_CASE("a controller that hears no other voter resigns instead of expiring th
   CHECK(running.count("lost 2/1") + running.count("lost 3/1") == 0);
 }
 
+TEST_CASE(
+    "a controller that stops hearing the other nodes in turn resigns before the second expiry") {
+  ObservedCluster running;
+  SUBCASE("with Raft") { running.core.raft_seen({1, 2, 3}, {}, running.now); }
+  SUBCASE("with a database") {}
+  running.beating.erase(2);
+  running.run(30'000);
+  CHECK(running.count("lost 2/1") == 1);
+  running.beating.erase(3);
+  running.core.probe_answered(2, running.now);
+  running.run(2'500);
+  CHECK(running.core.take_resignation());
+  CHECK(running.count("lost 3/1") == 0);
+}
+
+TEST_CASE("a voter that is offline but sends heartbeats does not prevent an expiry") {
+  ObservedCluster running;
+  running.core.raft_seen({1, 2, 3}, {}, running.now);
+  running.health[2].stopping = true;
+  running.run(3'000);
+  REQUIRE_FALSE(running.cluster.image().find_node(2)->alive);
+  running.beating.erase(3);
+  running.run(2'000);
+  CHECK(running.count("lost 3/1") == 1);
+}
+
 TEST_CASE("with a database, a controller expires the sessions of nodes that are really down") {
   ObservedCluster running;
   running.beating = {1};
@@ -359,10 +554,7 @@ TEST_CASE("a new controller keeps the verdicts of the previous one") {
 
 TEST_CASE("a node that loses packets on all of its links is slow, unless all nodes do") {
   ObservedCluster running;
-  running.link(1, 3).lost_pings = running.link(3, 1).lost_pings = 10;
-  running.run(30'000);
-  CHECK(running.codes().empty());
-  running.link(2, 3).lost_pings = running.link(3, 2).lost_pings = 10;
+  running.set_links({3}, {1, 2}, &PeerObservation::lost_pings, 10);
   SUBCASE("one node") {
     running.run(6'000);
     CHECK(running.codes().empty());
@@ -391,16 +583,16 @@ TEST_CASE("a link is measured for as long as it loses packets") {
 
 TEST_CASE("the controller is not safe to stop while its followers have no Raft connection") {
   ObservedCluster running;
-  running.health[2].observations->unconnected_voters = {3};
+  running.health[2].observations.unconnected_voters = {3};
   running.run(5'000);
   CHECK(running.codes().empty());
-  running.health[3].observations->unconnected_voters = {2};
+  running.health[3].observations.unconnected_voters = {2};
   running.run(3'000);
   CHECK(running.codes() == Codes{"link_failing"});
   CHECK(running.mains(3) == 2);
   CHECK_FALSE(running.is_safe_to_stop(1));
   CHECK(running.is_safe_to_stop(3));
-  running.health[3].observations->unconnected_voters = {};
+  running.health[3].observations.unconnected_voters = {};
   running.run(600);
   CHECK(running.is_safe_to_stop(1));
 }
