@@ -54,8 +54,6 @@ struct Header {
   // Returns true if the batch tells a Kafka consumer nothing but that its offsets have passed.
   bool is_filler() const { return records() == 0 && !is_marker(); }
   bool has_nulls() const { return (flags & kFlagNulls) != 0; }
-  // Returns true if servers and clients before version 0.3.0 cannot read the batch.
-  bool is_extended() const { return kind != Kind::kNative || has_nulls(); }
   Offset last_offset() const { return base_offset + count - 1; }
   Offset end_offset() const { return base_offset + count; }
 };
