@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/andyx/andyx/clients/go/internal/protocol"
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
@@ -12,7 +13,10 @@ import (
 // "Claims and workers" in docs/protocol.md. The claims are derived from inHand and the unconfirmed answers when a
 // stream opens, so they cost nothing per job.
 
-const maxClaims = 65_536 // in one StreamOpen
+const (
+	maxClaims = 65_536          // in one StreamOpen
+	leaveTime = 2 * time.Second // how long a closing worker waits for leaveRosters
+)
 
 // endedLocks holds the jobs that the application has received and that the server no longer locks for it. A job leaves
 // these sets when it is received again or its answer is complete.
@@ -79,7 +83,6 @@ func (b *receiveBuffer) claimsDecided(partition uint32, claims []wire.Claim, rep
 	defer b.mutex.Unlock()
 	b.settleNewest(partition)
 	slot := &b.slots[partition]
-	slot.locksConfirmedAt = b.now()
 	lost := setOf(reply.LostClaims)
 	for _, claim := range claims {
 		if one := oneOffset(claim.Offset); len(lost.Common(one)) == 0 { // No redelivery will follow.
@@ -310,6 +313,29 @@ func (c *consumerImpl) awaitClaimStreams(ctx context.Context) {
 		}
 		pause(ctx, reopenMs*time.Millisecond)
 	}
+}
+
+// leaveRosters makes the mains forget a worker's session, and returns a channel that is closed when they have. StreamClose
+// can reach a main that has just been replaced, whose successor would then wait for the whole lock limit.
+func (c *consumerImpl) leaveRosters() <-chan struct{} {
+	left, open := make(chan struct{}), 1
+	finish := func(any, *Error) {
+		if open--; open == 0 {
+			close(left)
+		}
+	}
+	for partition := range uint32(min(len(c.routes), len(c.buffer.slots))) {
+		if c.buffer.slots[partition].lockLimit == 0 { // It is written on the loop only.
+			continue
+		}
+		const leave = true
+		request := wire.Ask(protocol.BodyStreamOpen, c.topicID, partition, c.attachment.subscriptionID,
+			nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, c.attachment.session, nil, nil, nil, leave)
+		open++
+		c.core.cluster.call(nil, c.routes[partition].node(), request, again, 0, finish)
+	}
+	finish(nil, nil)
+	return left
 }
 
 func (c *consumerImpl) lacksClaimStream(partition uint32) bool {

@@ -151,8 +151,11 @@ func TestAWorkerDoesNotStartAJobThatIsRunningOrHasSucceeded(t *testing.T) {
 func TestAnUnconfirmedLockCancelsOnlyWithKeyOrderAndIsStillClaimed(t *testing.T) {
 	for _, keyOrdered := range []bool{false, true} {
 		q := newTestWorker(t, keyOrdered)
+		q.slots[0].lockLimit, q.worker.checkEvery = 15*time.Second, time.Second
 		run := q.receive(0, 1)[0]
-		q.clock += claimTimeout - 1
+		q.clock += 3 * time.Second
+		q.locksConfirmed(0, time.Second)
+		q.clock += 12*time.Second - 1
 		q.checkRuns()
 		q.expect("cancelled early", run.context.Err() != nil, "false")
 		q.clock++
@@ -206,7 +209,7 @@ func TestAFinishedClaimIsALostLockUnlessItsAcknowledgementWasSent(t *testing.T) 
 func TestAJobThatSucceedsAfterAPauseOfTheWorkerIsLogged(t *testing.T) {
 	q := newTestWorker(t, false)
 	run := q.receive(0, 1)[0]
-	q.clock += claimTimeout
+	q.clock += impliedLockLimit
 	q.finishRun(run, answer{kind: AnswerAcknowledge})
 	q.expect("unconfirmed locks", q.takeWork().notices[noticeLockUnconfirmed], "1")
 }

@@ -444,12 +444,21 @@ func (c *Consumer) close(ctx context.Context, reason *Error) error {
 	if reason.Code == ErrShuttingDown {
 		impl.awaitClaimStreams(ctx)
 	}
-	_, _ = await(ctx, impl.core, func(done func(struct{}, *Error)) {
+	left, _ := await(ctx, impl.core, func(done func(<-chan struct{}, *Error)) {
+		var left <-chan struct{}
 		if !impl.ended {
 			impl.dropStreams()
+			left = impl.leaveRosters()
 		}
-		impl.attachment.detach(func() { done(struct{}{}, nil) })
+		impl.attachment.detach(func() { done(left, nil) })
 	})
+	if left != nil {
+		select {
+		case <-left:
+		case <-ctx.Done():
+		case <-time.After(leaveTime):
+		}
+	}
 	ended := make(chan struct{})
 	if impl.core.loop.post(func() {
 		impl.end(reason)

@@ -11,16 +11,17 @@ import (
 // This file has the part of receiveBuffer that tracks the running jobs of Client.Work, and the timer that extends them.
 
 const (
-	extendEveryMs = 1000
-	claimTimeout  = 5 * time.Second // The server keeps the jobs of a worker without a stream for this long.
+	extendEveryMs    = 1000
+	impliedLockLimit = 5 * time.Second // if the server specifies none
 )
 
 // workerState is what the buffer of a worker has in addition to that of a plain consumer.
 type workerState struct {
 	parent     context.Context // of the handlers' contexts
 	timeLimit  time.Duration
-	onFailed   func(error) // It is called with the mutex held if the consumer cannot continue.
-	isDraining bool        // It returns every new job, and grants no credit.
+	checkEvery time.Duration // the period of checkRuns; only the loop uses it
+	onFailed   func(error)   // It is called with the mutex held if the consumer cannot continue.
+	isDraining bool          // It returns every new job, and grants no credit.
 }
 
 // jobRun is one call of a handler. It stays in bufferSlot.runs until its answer is confirmed or refused, so the
@@ -206,8 +207,8 @@ func (b *receiveBuffer) checkRuns() [][]wire.Range {
 				continue
 			}
 			running[i] = append(running[i], one)
-			isUnconfirmed := slot.isLockUnconfirmed(run, now)
-			if isUnconfirmed && !run.isUnconfirmed { // The job is still claimed, because the server decides.
+			isUnconfirmed := slot.isLockUnconfirmed(run, now+b.worker.checkEvery) // The next check would be too late.
+			if isUnconfirmed && !run.isUnconfirmed {                              // The job is still claimed, because the server decides.
 				b.note(noticeLockUnconfirmed, 1)
 				if b.keyOrdered {
 					run.cancel(lockLost())
@@ -220,13 +221,14 @@ func (b *receiveBuffer) checkRuns() [][]wire.Range {
 }
 
 func (s *bufferSlot) isLockUnconfirmed(run *jobRun, now time.Duration) bool {
-	return now-max(s.locksConfirmedAt, run.startedAt) >= claimTimeout
+	return now-max(s.locksConfirmedAt, run.startedAt) >= orDefault(s.lockLimit, impliedLockLimit)
 }
 
-func (b *receiveBuffer) locksConfirmed(partition uint32) {
+// locksConfirmed notes the response to an extension or a StreamOpen that was sent at this time.
+func (b *receiveBuffer) locksConfirmed(partition uint32, sentAt time.Duration) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.slots[partition].locksConfirmedAt = b.now()
+	b.slots[partition].locksConfirmedAt = max(b.slots[partition].locksConfirmedAt, sentAt)
 }
 
 // watchRuns starts the timer that extends the running jobs, or shortens its period for a new stream. It runs on the loop.
@@ -236,12 +238,13 @@ func (c *consumerImpl) watchRuns(ackTimeoutMs int64) {
 		everyMs = min(everyMs, max(ackTimeoutMs/looksPerAckTimeout, 1))
 	}
 	if c.extendEveryMs == 0 || everyMs < c.extendEveryMs {
-		c.extendEveryMs = everyMs
+		c.extendEveryMs, c.buffer.worker.checkEvery = everyMs, time.Duration(everyMs)*time.Millisecond
 		c.extendTimer.startEvery(everyMs, c.extendRuns)
 	}
 }
 
 func (c *consumerImpl) extendRuns() {
+	sentAt := c.buffer.now()
 	for partition, running := range c.buffer.checkRuns() {
 		s := c.streams[uint32(partition)]
 		if s == nil || !s.isOpen || len(running) == 0 {
@@ -250,7 +253,7 @@ func (c *consumerImpl) extendRuns() {
 		// One request is enough, because the concurrency cannot exceed maxRangesPerAnswer.
 		s.link.call(s.answerRequest(answer{kind: AnswerExtend}, wire.Join(running)), func(_ any, err *Error) {
 			if err == nil {
-				c.buffer.locksConfirmed(s.partition)
+				c.buffer.locksConfirmed(s.partition, sentAt)
 			}
 		})
 	}

@@ -25,7 +25,7 @@ type noticeCounts [noticeKinds]uint64
 
 var noticeTexts = [noticeKinds]struct{ code, text string }{
 	noticeLockLost:        {"lock_lost", "the lock of a running job was lost, so the job may run again"},
-	noticeLockUnconfirmed: {"lock_unconfirmed", "the server has not confirmed the lock of a running job for 5 seconds, so the job may run again"},
+	noticeLockUnconfirmed: {"lock_unconfirmed", "the server has not confirmed the lock of a running job in time, so the job may run again"},
 	noticeTimeLimit:       {"time_limit_exceeded", "a job has exceeded its time limit, so its handler was cancelled"},
 	noticeLateAck:         {"ack_too_late", "an acknowledgement came too late to count, so its message may be redelivered"},
 	noticeWrongConsumer:   {"wrong_consumer", "an answer was ignored because its job belongs to another topic"},

@@ -47,10 +47,11 @@ type handedOut struct {
 
 // streamRules holds what was negotiated for the most recent stream of a partition.
 type streamRules struct {
-	ackTimeoutMs   int64 // 0: none
-	pipelined      bool  // see pipelining.go
-	maxUnconfirmed int   // 0: not specified
-	takesClaims    bool  // see claims.go
+	ackTimeoutMs   int64         // 0: none
+	pipelined      bool          // see pipelining.go
+	maxUnconfirmed int           // 0: not specified
+	takesClaims    bool          // see claims.go
+	lockLimit      time.Duration // of a worker; 0: not specified
 }
 
 // Of one partition.
@@ -90,7 +91,7 @@ type bufferSlot struct {
 	retries uint64   // unconfirmed answers that ask for a redelivery; see key_order.go
 
 	runs             map[uint64]*jobRun // of a worker, by offset
-	locksConfirmedAt time.Duration      // when the server last confirmed a claim or an extension
+	locksConfirmedAt time.Duration      // when the last confirmed claim or extension was sent
 
 	credit   credit // taken, not yet granted back
 	withheld credit // granted when the application takes messages again

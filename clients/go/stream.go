@@ -64,16 +64,17 @@ func (c *consumerImpl) openStream(partition uint32, epoch uint64, l *link) {
 	s.adaptive = c.buffer.kind == SubscriptionQueue && c.options.CreditMessages == 0
 	request := wire.Ask(protocol.BodyStreamOpen, c.topicID, partition, c.attachment.subscriptionID, epoch, s.id,
 		each.bytes, each.messages, uint32(c.options.AckTimeout.Milliseconds()), c.options.MaxDeliveries,
-		inherit, c.options.MaxUnconfirmedAcks >= 0, s.adaptive, ownAckLimit, session, c.buffer.worker != nil, wire.Claims(s.claims))
-	leaseUntil := c.attachment.leaseFromNow()
+		inherit, c.options.MaxUnconfirmedAcks >= 0, s.adaptive, ownAckLimit, session, c.buffer.worker != nil, wire.Claims(s.claims),
+		c.buffer.worker != nil)
+	leaseUntil, sentAt := c.attachment.leaseFromNow(), c.buffer.now()
 	l.call(request, func(body any, err *Error) {
 		if !s.ended {
-			s.opened(body, err, leaseUntil)
+			s.opened(body, err, leaseUntil, sentAt)
 		}
 	})
 }
 
-func (s *stream) opened(body any, err *Error, leaseUntil time.Duration) {
+func (s *stream) opened(body any, err *Error, leaseUntil, sentAt time.Duration) {
 	reply, err := expect[*wire.StreamOpenReply](body, err)
 	if err != nil {
 		s.reportIfPaused(err)
@@ -90,10 +91,11 @@ func (s *stream) opened(body any, err *Error, leaseUntil time.Duration) {
 	s.streamRules = streamRules{
 		ackTimeoutMs: orDefault(int64(reply.AckTimeoutMs), s.consumer.options.AckTimeout.Milliseconds()),
 		pipelined:    reply.Pipelined, maxUnconfirmed: int(reply.MaxUnconfirmedAcks),
-		takesClaims: reply.TakesClaims,
+		takesClaims: reply.TakesClaims, lockLimit: time.Duration(reply.LockLimitMs) * time.Millisecond,
 	}
 	s.consumer.buffer.streamOpened(s.partition, s.streamRules, leaseUntil)
 	if s.takesClaims {
+		s.consumer.buffer.locksConfirmed(s.partition, sentAt)
 		s.consumer.buffer.claimsDecided(s.partition, s.claims, reply)
 	}
 	s.claims = nil

@@ -6,8 +6,6 @@
 
 namespace andyx::limits {
 
-// A job stays locked this long for a worker that has lost its stream.
-inline constexpr std::uint32_t kClaimTimeoutMs = 5'000;
 inline constexpr std::size_t kMaxClaims = 65'536;  // in one StreamOpen
 inline constexpr std::uint32_t kMaxWorkConcurrency = 10'000;
 

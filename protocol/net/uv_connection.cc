@@ -1,5 +1,9 @@
 #include "protocol/net/uv_connection.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <cassert>
 #include <cstring>
@@ -15,6 +19,18 @@ namespace {
 constexpr std::size_t kFlushBytes = 256 * limits::kKiB;
 constexpr std::size_t kSendBound = limits::kMaxQueuedSendBytesPerConnection;
 constexpr std::size_t kMaxPieces = 1'024;  // IOV_MAX
+
+// The idle time is shorter than the timeouts of common NAT gateways and load balancers. The probes
+// outlast a Kafka consumer's session of 45 seconds, whereas those of libuv end after 10.
+void keep_alive(uv_tcp_t* tcp) {
+  constexpr int kIdleSeconds = 30, kProbeEverySeconds = 10, kProbes = 7;
+  uv_os_fd_t descriptor = -1;
+  if (uv_tcp_keepalive(tcp, 1, kIdleSeconds) != 0 ||
+      uv_fileno(reinterpret_cast<const uv_handle_t*>(tcp), &descriptor) != 0)
+    return;
+  ::setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPINTVL, &kProbeEverySeconds, sizeof(int));
+  ::setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPCNT, &kProbes, sizeof(int));
+}
 
 std::string peer_text(const uv_tcp_t* tcp) {
   sockaddr_storage storage{};
@@ -110,9 +126,7 @@ int UvConnection::connect(const SocketAddress& to, std::function<void(int)> done
 
 std::unique_ptr<Connection> UvConnection::established() {
   uv_tcp_nodelay(&tcp_, 1);
-  // This is shorter than the idle timeouts of common NAT gateways and load balancers.
-  constexpr unsigned kKeepAliveSeconds = 30;
-  uv_tcp_keepalive(&tcp_, 1, kKeepAliveSeconds);
+  keep_alive(&tcp_);
   peer_ = peer_text(&tcp_);
   last_received_ms_ = loop_.now_ms();
   auto face = std::make_unique<Face>(shared_from_this());

@@ -315,6 +315,20 @@ void open_stream(Session& session, const StreamOpening& request, bool proved_mai
       });
 }
 
+void leave_queue(CoreLoop& here, const StreamOpening& request, Done<StreamOpened> done) {
+  with_partition(here, request.topic, request.partition,
+                 [request, done = std::move(done)](Result<Partition*> found) mutable {
+                   if (!found) return done(std::unexpected(found.error()));
+                   const auto subscription = may_open(**found, request.subscription);
+                   if (!subscription) return done(std::unexpected(subscription.error()));
+                   (*subscription)
+                       ->leave(request.options.session,
+                               [respond = std::move(done)](const Status& committed) mutable {
+                                 respond(committed.transform([] { return StreamOpened{}; }));
+                               });
+                 });
+}
+
 }  // namespace
 
 void open_stream(Admitted<Action::kStreamOpen> admitted, const StreamRequest& asked,
@@ -323,6 +337,11 @@ void open_stream(Admitted<Action::kStreamOpen> admitted, const StreamRequest& as
                         static_cast<SubscriptionId>(admitted.resource().id)};
   Session& session = admitted.session();
   CoreLoop& here = admitted.loop();
+  if (request.leaves) return leave_queue(here, request, std::move(done));
+  // A main of the previous release would not wait for longer than the implied limit.
+  if (request.takes_lock_limit && here.image().feature_level >= FeatureLevel::kVersion080)
+    request.options.lock_limit_ms =
+        here.node().config.failure_timeout.scale(Roster::kWorkerLimitMs);
   const PartitionRecord* record = here.image().find_partition(request.topic, request.partition);
   // A number used again (the server had ended that stream, or the client starts anew) names the new
   // one.

@@ -58,6 +58,8 @@ struct StreamRequest {
   std::uint32_t partition = 0;
   SubscriptionCore::StreamOptions options;
   std::shared_ptr<Claims> claims = std::make_shared<Claims>();
+  bool takes_lock_limit = false;
+  bool leaves = false;  // No stream opens, and the worker's session leaves the queue instead.
 };
 void open_stream(Admitted<Action::kStreamOpen> admitted, const StreamRequest& asked,
                  Done<StreamOpened> done);

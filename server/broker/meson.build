@@ -139,6 +139,7 @@ broker_sources = files(
   'subscription/subscription_expiry.cc',
   'subscription/subscription_filter.cc',
   'subscription/subscription_flow.cc',
+  'subscription/subscription_locks.cc',
   'subscription/claims.cc',
   'subscription/subscription_outputs.cc',
   'subscription/subscription_progress.cc',

@@ -1,4 +1,4 @@
-// Two bugs of librdkafka need workarounds when a broker leaves.
+// librdkafka needs three workarounds when a broker leaves.
 //
 // Version 2.10 and later can keep waiting for a group coordinator that has left
 // (https://github.com/confluentinc/librdkafka/issues/5511). For 20 minutes after a node starts or
@@ -9,6 +9,10 @@
 // A consumer can deadlock if it learns of a broker's departure and of the new leaders at the same
 // time (https://github.com/confluentinc/librdkafka/issues/5476). A Metadata response for named
 // topics therefore lists an offline broker for 3 more seconds, but never as a leader.
+//
+// If the broker has become silent, the others close their connections with librdkafka, which makes
+// it fetch the metadata. They do so again when the broker stops lingering, because only its absence
+// ends the requests in flight, for which an idempotent producer waits.
 #include "server/kafka/broker_departures.h"
 
 #include <algorithm>
@@ -30,11 +34,26 @@ bool all_coordinators_online(const Image& image) {
   });
 }
 
+// It visits the partitions only while a node is unreachable.
+std::set<NodeId> fenced_nodes(const Image& image) {
+  std::set<NodeId> fenced;
+  for (const NodeRecord& node : image.nodes) {
+    if (node.alive && node.verdict == NodeVerdict::kUnreachable) fenced.insert(node.id);
+  }
+  for (const Topic& topic : image.topics_by_id) {
+    if (fenced.empty()) break;
+    for (const PartitionRecord& partition : topic.partitions()) fenced.erase(partition.main);
+  }
+  return fenced;
+}
+
 }  // namespace
 
 void BrokerDepartures::update(const Image& image, std::uint64_t now_ms) {
   for (const auto& [id, known] : known_) {
-    if (known.listed_until_ms > now_ms_ && known.listed_until_ms <= now_ms) ++count_;
+    if (known.listed_until_ms <= now_ms_ || known.listed_until_ms > now_ms) continue;
+    ++count_;
+    if (known.is_silent) ++silent_count_;
   }
   now_ms_ = now_ms;
   // This node does not know which brokers left before it started.
@@ -47,8 +66,13 @@ void BrokerDepartures::update(const Image& image, std::uint64_t now_ms) {
 }
 
 void BrokerDepartures::follow_brokers(const Image& image) {
+  fenced_ = fenced_nodes(image);
+  const auto listener_of = [&](NodeId node) {
+    return is_fenced(node) ? nullptr : find_listener(image, node, listener_);
+  };
   for (auto& [id, known] : known_) {
-    if (known.listed_until_ms || find_listener(image, id, listener_) != nullptr) continue;
+    if (known.listed_until_ms || listener_of(id) != nullptr) continue;
+    departed_.insert(id);
     known.listed_until_ms = now_ms_ + kBrokerLingerMs;
     ++count_;
     stale_until_ms_ = now_ms_ + kStaleCoordinatorMs;
@@ -59,9 +83,16 @@ void BrokerDepartures::follow_brokers(const Image& image) {
     return !node || node->left_behind;
   });
   for (const NodeRecord& node : image.nodes) {
-    if (const KafkaListener* listener = find_listener(image, node.id, listener_))
+    if (const KafkaListener* listener = listener_of(node.id))
       known_[node.id] = {.broker = {node.id, *listener, node.zone}};
   }
+}
+
+void BrokerDepartures::found_silent(NodeId node) {
+  const auto found = known_.find(node);
+  if (found == known_.end() || !found->second.listed_until_ms) return;
+  found->second.is_silent = true;
+  ++silent_count_;
 }
 
 std::vector<BrokerDepartures::Broker> BrokerDepartures::lingering() const {

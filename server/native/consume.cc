@@ -37,9 +37,10 @@ void send_opened(const StreamOpened& opened, Reply reply) {
     const auto lost = write(opened.lost_claims);
     const auto finished = write(opened.finished_claims);
     const auto invalid = write(opened.invalid_claims);
-    return protocol::CreateStreamOpenReply(
-        builder, opened.floor, opened.committed, true, opened.pipelined, opened.ack_timeout_ms,
-        true, opened.max_unconfirmed_acks, opened.takes_claims, lost, finished, invalid);
+    return protocol::CreateStreamOpenReply(builder, opened.floor, opened.committed, true,
+                                           opened.pipelined, opened.ack_timeout_ms, true,
+                                           opened.max_unconfirmed_acks, opened.takes_claims, lost,
+                                           finished, invalid, opened.lock_limit_ms);
   });
 }
 
@@ -117,7 +118,9 @@ void handle(Admitted<Action::kStreamOpen> admitted, const protocol::StreamOpen& 
                            .max_unconfirmed_acks = body.max_unconfirmed_acks(),
                            .session = body.session(),
                            .worker = body.worker()},
-               .claims = claims_of(body)},
+               .claims = claims_of(body),
+               .takes_lock_limit = body.takes_lock_limit(),
+               .leaves = body.leave()},
               then<StreamOpened>(std::move(reply), send_opened));
 }
 

@@ -60,7 +60,7 @@ RelayRoute route_stream_open(const Image& image, const protocol::Frame& root) {
   const auto& body = *root.body_as_StreamOpen();
   auto route = route_to_main(image, body.topic_id(), body.partition());
   route.stream = body.stream();
-  route.opens_stream = true;
+  route.opens_stream = !body.leave();
   return route;
 }
 

@@ -206,6 +206,17 @@ TEST_CASE("five seconds without a confirmation cancel a job with key order, but 
   }
 }
 
+TEST_CASE("a worker follows the lock limit of its stream") {
+  ClaimingQueue queue(true, ClaimingQueue::kWorker);
+  queue.buffer.stream_opened(0, {.takes_claims = true, .lock_limit_ms = 15'000});
+  queue.receive({0, 0});
+  const std::uint64_t started_ms = queue.take()->started_ms;
+  CHECK(queue.buffer.check_runs(started_ms + 14'500) == 500);
+  CHECK(queue.cancelled().empty());
+  queue.buffer.check_runs(started_ms + 15'000);
+  CHECK(queue.cancelled() == ClaimingQueue::Offsets{0});
+}
+
 TEST_CASE("an error is a failure after the time limit, but not after a shutdown's cancellation") {
   ClaimingQueue queue(false, ClaimingQueue::kWorker);
   queue.receive({0, 1});

@@ -207,6 +207,31 @@ def test_only_librdkafka_sees_a_broker_that_has_just_left(
     wait_for(lambda: leaving.id not in listed_brokers(survivor, topic))
 
 
+@pytest.mark.failover
+def test_a_producer_leaves_a_silent_broker_before_its_requests_time_out(
+    start_cluster: Callable[..., Cluster], topic: str
+) -> None:
+    cluster = start_cluster()
+    cluster.create_topic(topic, PARTITIONS)
+    silent = cluster.main_of(topic)
+    timeouts = {"socket.timeout.ms": 300_000, "request.timeout.ms": 300_000}
+    producer = Producer({"bootstrap.servers": cluster.kafka, "enable.idempotence": True, **timeouts})
+    errors: list[object] = []
+
+    def write() -> None:
+        for partition in range(PARTITIONS):
+            producer.produce(topic, b"x", partition=partition, on_delivery=lambda error, _: errors.append(error))
+        assert producer.flush(PATIENCE_S) == 0
+
+    write()
+    os.kill(silent.pid, signal.SIGSTOP)
+    try:
+        write()
+    finally:
+        os.kill(silent.pid, signal.SIGCONT)
+    assert errors == [None] * 2 * PARTITIONS
+
+
 def test_an_application_survives_the_restart_of_a_single_node(
     start_node: Callable[..., Node], topic: str, group: str
 ) -> None:

@@ -108,6 +108,7 @@ core_suites = {
     'core/cluster/arrange_test.cc',
     'core/cluster/balance_test.cc',
     'core/cluster/blocked_moves_test.cc',
+    'core/cluster/clock_vote_test.cc',
     'core/cluster/cluster_core_test.cc',
     'core/cluster/cluster_status_test.cc',
     'core/cluster/verdicts_test.cc',
@@ -218,6 +219,7 @@ node_suites = {
     'core/keys/key_batches_test.cc',
     'core/partition/hidden_offsets_test.cc',
     'core/partition/kafka_producers_test.cc',
+    'kafka/broker_departures_test.cc',
   ],
   'cluster': [
     'cluster/heartbeats_test.cc',

@@ -200,6 +200,32 @@ void ConsumerImpl::leave_streams() {
   drop_streams();
 }
 
+// StreamClose can reach a main that has just been replaced, whose successor would then wait for the
+// whole lock limit. This request follows the main, and its response follows the commit.
+void ConsumerImpl::leave_rosters(const net::Promise<>& left) {
+  const std::vector<std::uint32_t> partitions = buffer_.partitions_with_lock_limit();
+  if (partitions.empty()) return left.set();
+  const auto open = std::make_shared<std::size_t>(partitions.size());
+  for (const std::uint32_t partition : partitions) {
+    client_->cluster().call(
+        partition < routes_.size() ? routes_[partition].node() : 0,
+        [topic = topic_id_, partition, subscription = attachment_.subscription_id(),
+         session = attachment_.session()](flatbuffers::FlatBufferBuilder& builder) {
+          protocol::StreamOpenBuilder body(builder);
+          body.add_topic_id(topic);
+          body.add_partition(partition);
+          body.add_subscription_id(subscription);
+          body.add_session(session);
+          body.add_leave(true);
+          return body_of(protocol::Body::StreamOpen, body.Finish());
+        },
+        Cluster::Repeat::kYes,
+        [open, left](const Reply&) {
+          if (--*open == 0) left.set();
+        });
+  }
+}
+
 void ConsumerImpl::stop(const Error& reason) {
   if (std::exchange(ended_, true)) return;
   attachment_.stop();
@@ -234,14 +260,23 @@ Status ConsumerImpl::close(std::optional<net::Instant> deadline) {
   await_streams(deadline);
   auto flushed = flush_answers(deadline);
   // Detached when this returns, so that the next consumer finds the subscription free.
-  const auto detach = [self = shared_from_this()](const auto& done) {
-    if (!self->ended_) self->leave_streams();
+  const net::Promise<> left;
+  const auto detach = [self = shared_from_this(), left](const auto& done) {
+    if (self->ended_) {
+      left.set();
+    } else {
+      self->leave_streams();
+      self->leave_rosters(left);
+    }
     self->attachment_.detach([done] { done(true); });
   };
   if (deadline) {
     const net::Promise<> detached;
     client_->begin<bool>(detach, [detached](const Result<bool>&) { detached.set(); });
     detached.wait_until(*deadline);
+    constexpr std::chrono::seconds kLeaveTime(2);
+    if (!client_->is_closing())
+      left.wait_until(std::min(*deadline, net::steady_now() + kLeaveTime));
   } else {
     static_cast<void>(client_->wait<bool>(detach));
   }

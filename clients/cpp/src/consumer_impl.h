@@ -101,6 +101,7 @@ class ConsumerImpl final : public Part,
   void open_stream(std::uint32_t partition, std::uint64_t epoch, NodeLink& link);
   bool can_leave_rosters() const;
   void leave_streams();
+  void leave_rosters(const net::Promise<>& left);
   enum class Claims { kKeep, kRelease };
   void drop_streams(Claims claims = Claims::kRelease);
   bool do_work();

@@ -126,7 +126,7 @@ void PartitionStream::open(TopicId topic_id, std::uint32_t subscription_id,
                 builder, topic_id, partition_, subscription_id, epoch_, id_, credit.bytes,
                 credit.messages, options.ack_timeout_ms, options.max_deliveries, inherit, pipelined,
                 buffer_.is_adaptive(), has_own_limit ? options.max_unconfirmed_acks : 0U, session,
-                buffer_.is_worker(), claims.empty() ? nullptr : &claims));
+                buffer_.is_worker(), claims.empty() ? nullptr : &claims, buffer_.is_worker()));
       },
       [self = shared_from_this(), timeout_ms = options.ack_timeout_ms,
        sent_ms = ReceiveBuffer::clock_ms(), lease_ms](const Reply& reply) {
@@ -162,7 +162,8 @@ void PartitionStream::opened(const Reply& reply, std::uint32_t own_timeout_ms,
                         {.pipelined = pipelined_,
                          .ack_timeout_ms = timeout_ms > 0 ? timeout_ms : own_timeout_ms,
                          .max_unconfirmed_acks = body == nullptr ? 0 : body->max_unconfirmed_acks(),
-                         .takes_claims = claims_taken},
+                         .takes_claims = claims_taken,
+                         .lock_limit_ms = body == nullptr ? 0 : body->lock_limit_ms()},
                         claims_taken ? rejected_claims(*body) : RejectedClaims{});
   buffer_.extend_stream_lease(partition_, sent_ms + lease_ms);
   buffer_.locks_confirmed(partition_, sent_ms);

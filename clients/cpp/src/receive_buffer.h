@@ -56,6 +56,7 @@ struct StreamTerms {
   std::uint32_t ack_timeout_ms = 0;
   std::uint32_t max_unconfirmed_acks = 0;  // 0: not specified
   bool takes_claims = false;
+  std::uint32_t lock_limit_ms = 0;  // of a worker; 0: not specified
 };
 
 // The claims that a new stream does not hold, as in StreamOpenReply.
@@ -212,6 +213,8 @@ class ReceiveBuffer {
 
   // Returns true if the partition's present or last stream has taken claims.
   bool takes_claims(std::uint32_t partition) const;
+  // Returns the partitions whose present or last stream has been given a lock limit.
+  std::vector<std::uint32_t> partitions_with_lock_limit() const;
   std::vector<JobClaim> claims(std::uint32_t partition) const;
   void forget_claims(std::uint32_t partition);  // The stream is closed, which releases its jobs.
   void locks_expired(std::uint32_t partition, const Ranges& ranges);      // Deliver.lost

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "clients/cpp/src/receive_buffer.h"
-#include "protocol/base/job_limits.h"
 
 namespace andyx::client {
 namespace {
@@ -14,6 +13,7 @@ using Stage = JobTable::Stage;
 
 // Bounds how often check_runs() goes through all jobs.
 constexpr std::uint64_t kMinCheckIntervalMs = 10;
+constexpr std::uint32_t kImpliedLockLimitMs = 5'000;  // if the server specifies none
 constexpr std::string_view kReplaced = "its offset has another message now";
 
 HeldRanges set_of(const std::vector<OffsetRange>& ranges) {
@@ -48,6 +48,14 @@ void ReceiveBuffer::start_job(Received& received) {
 bool ReceiveBuffer::takes_claims(std::uint32_t partition) const {
   const std::lock_guard lock(mutex_);
   return partition < slots_.size() && slots_[partition].terms.takes_claims;
+}
+
+std::vector<std::uint32_t> ReceiveBuffer::partitions_with_lock_limit() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::uint32_t> partitions;
+  for (std::uint32_t i = 0; i < slots_.size(); ++i)
+    if (slots_[i].terms.lock_limit_ms != 0) partitions.push_back(i);
+  return partitions;
 }
 
 std::vector<JobClaim> ReceiveBuffer::claims(std::uint32_t partition) const {
@@ -254,12 +262,15 @@ void ReceiveBuffer::locks_confirmed(std::uint32_t partition, std::uint64_t sent_
 std::uint64_t ReceiveBuffer::check_runs(std::uint64_t now_ms) {
   const std::lock_guard lock(mutex_);
   // No job that starts from now on can have an earlier deadline.
-  std::uint64_t wait_ms = std::min(worker_->time_limit_ms, limits::kClaimTimeoutMs);
+  std::uint64_t wait_ms = worker_->time_limit_ms;
   const auto has_passed = [&](std::uint64_t deadline_ms) {
     if (deadline_ms > now_ms) wait_ms = std::min(wait_ms, deadline_ms - now_ms);
     return deadline_ms <= now_ms;
   };
   for (Slot& slot : slots_) {
+    const std::uint64_t limit_ms =
+        slot.terms.lock_limit_ms != 0 ? slot.terms.lock_limit_ms : kImpliedLockLimitMs;
+    wait_ms = std::min(wait_ms, limit_ms);
     slot.jobs.for_each(JobTable::kAll, [&](Offset, JobTable::Entry& job) {
       if (job.stage != Stage::kRunning || job.overdue) return;
       const std::uint64_t started_ms = job.run->started_ms;
@@ -270,10 +281,10 @@ std::uint64_t ReceiveBuffer::check_runs(std::uint64_t now_ms) {
         return reports_due();
       }
       if (job.lost || job.unconfirmed ||
-          !has_passed(std::max(started_ms, slot.locks_confirmed_ms) + limits::kClaimTimeoutMs))
+          !has_passed(std::max(started_ms, slot.locks_confirmed_ms) + limit_ms))
         return;
       job.unconfirmed = true;
-      reports_.lock_lost(*job.run, "the server has not confirmed it for 5 seconds");
+      reports_.lock_lost(*job.run, "the server has not confirmed it in time");
       if (kind_.key_ordered) reports_.cancel(job.run);
       reports_due();
     });

@@ -20,14 +20,15 @@ import andyx
 from andyx import blocking
 
 PATIENCE_SECONDS = 20
+LOCK_LIMIT_SECONDS = 15
 
 
 class Deadline(threading.Event):
     """Also stops a worker whose test has failed to."""
 
-    def __init__(self) -> None:
+    def __init__(self, extra_seconds: float = 0) -> None:
         super().__init__()
-        self._end = time.monotonic() + PATIENCE_SECONDS
+        self._end = time.monotonic() + PATIENCE_SECONDS + extra_seconds
 
     def is_set(self) -> bool:
         return super().is_set() or time.monotonic() > self._end
@@ -181,21 +182,21 @@ def test_a_silent_server_cancels_a_job_with_key_order(
     own_server: Server, caplog: pytest.LogCaptureFixture
 ) -> None:
     send(own_server, "t", [andyx.OutMessage(b"a", b"key")])
-    stop = Deadline()
+    stop = Deadline(LOCK_LIMIT_SECONDS)
     waits: list[float] = []
 
     def handle(job: andyx.Job) -> None:
         os.kill(own_server.pid, signal.SIGSTOP)
         silent_since = time.monotonic()
-        if job.cancelled.wait(PATIENCE_SECONDS / 2):
+        if job.cancelled.wait(LOCK_LIMIT_SECONDS + PATIENCE_SECONDS / 2):
             waits.append(time.monotonic() - silent_since)
         os.kill(own_server.pid, signal.SIGCONT)
         stop.set()
 
     with blocking.connect(own_server.address) as client:
         client.work("t", "q", handle, key_ordered=True, stop=stop)
-    # The 5 seconds start at the last extension, which is up to a second before the silence.
-    assert len(waits) == 1 and waits[0] > 3.5
+    # The lock limit starts at the last extension, which is up to a second before the silence.
+    assert len(waits) == 1 and waits[0] > LOCK_LIMIT_SECONDS - 1.5
     assert "lock_lost" in codes(caplog)
     assert lag(own_server, "t") == 0
 

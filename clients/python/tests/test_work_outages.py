@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator
 import pytest
 from conftest import Server, condition, connect, coroutine
 from harness.ports import HOST, free_port
-from test_work import PATIENCE_SECONDS, Deadline, codes, lag, send
+from test_work import LOCK_LIMIT_SECONDS, PATIENCE_SECONDS, Deadline, codes, lag, send
 
 import andyx
 from andyx import blocking, frames
@@ -110,7 +110,7 @@ async def test_a_finished_claim_is_logged_unless_this_worker_may_have_finished_i
     own_server: Server, caplog: pytest.LogCaptureFixture, state: str
 ) -> None:
     await asyncio.to_thread(send, own_server, "t", [b"a"])
-    proxy, handler, stop = Proxy(own_server), HeldJob(), Deadline()
+    proxy, handler, stop = Proxy(own_server), HeldJob(), Deadline(LOCK_LIMIT_SECONDS)
     async with proxy.client() as client, connect(own_server) as direct:
         call = asyncio.create_task(client.work("t", "q", handler, stop=stop))
         await condition(lambda: handler.jobs)
@@ -123,8 +123,10 @@ async def test_a_finished_claim_is_logged_unless_this_worker_may_have_finished_i
             await condition(lambda: proxy.dropped)
             if state == "succeeded":
                 handler.release.set()
-            async with direct.subscribe("t", "q") as other:  # It gets the job after 5 seconds.
-                other.acknowledge(await other.receive(PATIENCE_SECONDS * 1000))
+            async with direct.subscribe("t", "q") as other:  # It gets the job after the limit.
+                other.acknowledge(
+                    await other.receive((LOCK_LIMIT_SECONDS + PATIENCE_SECONDS) * 1000)
+                )
         await until_finished(own_server, "t")
         caplog.clear()  # The worker may have logged its unconfirmed extensions.
         proxy.drops = set()
@@ -152,6 +154,30 @@ async def test_the_shutdown_timeout_logs_each_job_that_it_cancels(
     assert codes(caplog) == ["job_interrupted"] * 2
 
 
+@coroutine
+async def test_a_worker_whose_stream_close_is_lost_leaves_no_lock(
+    server: Server, topic: str
+) -> None:
+    await asyncio.to_thread(send, server, topic, [b"a"])
+    proxy, stop = Proxy(server), Deadline()
+    jobs: list[andyx.Job] = []
+
+    async def handle(job: andyx.Job) -> None:
+        jobs.append(job)
+
+    async with proxy.client() as client, connect(server) as direct:
+        call = asyncio.create_task(client.work(topic, "q", handle, stop=stop))
+        await condition(lambda: jobs)
+        await until_finished(server, topic)
+        proxy.drops = {"StreamClose"}
+        stop.set()
+        await call
+        await asyncio.to_thread(send, server, topic, [b"b"])
+        async with direct.subscribe(topic, "q") as other:
+            assert (await other.receive(PATIENCE_SECONDS * 1000)).payload == b"b"
+        assert proxy.dropped == ["StreamClose"]
+
+
 @pytest.mark.bounds
 @coroutine
 async def test_the_final_flush_ends_4_seconds_after_the_shutdown_timeout(
@@ -176,7 +202,7 @@ async def test_the_final_flush_ends_4_seconds_after_the_shutdown_timeout(
 def test_a_job_that_succeeds_after_a_pause_of_the_worker_is_logged(
     server: Server, topic: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("andyx.worker._LOCK_SECONDS", 2)
+    monkeypatch.setattr("andyx.work_consumer.WorkConsumer.lock_limit_seconds", lambda *_: 2)
     send(server, topic, [b"a"])
     started, resumed = threading.Event(), threading.Event()
 

@@ -17,6 +17,7 @@ struct StreamOpened {
   std::uint32_t max_unconfirmed_acks = 0;  // in effect; 0: the stream is not pipelined
   bool takes_claims = false;
   std::vector<OffsetRange> lost_claims{}, finished_claims{}, invalid_claims{};
+  std::uint32_t lock_limit_ms = 0;
 };
 
 }  // namespace andyx::server

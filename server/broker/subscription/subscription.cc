@@ -32,12 +32,11 @@ KeyOrder::Mode key_mode_of(const SubscriptionRecord& record) {
 }
 
 SubscriptionCore new_core_of(const SubscriptionRecord& record, const SubscribedLog& partition) {
-  return {record.id,
-          record.type,
-          record.mode,
-          record.key_ordered,
-          partition.loop().node().config.queue_limits,
-          key_mode_of(record)};
+  const Config& config = partition.loop().node().config;
+  QueueLimits queue_limits = config.queue_limits;
+  queue_limits.lease_ms = config.failure_timeout.ms;
+  return {record.id,          record.type,  record.mode,
+          record.key_ordered, queue_limits, key_mode_of(record)};
 }
 
 }  // namespace
@@ -210,7 +209,7 @@ void Subscription::open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
                     static_cast<std::uint32_t>(attached->ack_timeout_us / 1'000),
                     attached->max_unconfirmed_acks, attached->takes_claims,
                     std::move(attached->lost_claims), std::move(attached->finished_claims),
-                    std::move(attached->invalid_claims)});
+                    std::move(attached->invalid_claims), attached->lock_limit_ms});
   tell_taken_back();
   // The application may still be reading a batch of an earlier stream.
   if (const auto opened = streams_.find(id); flow_.was_paused && opened != streams_.end())
@@ -349,7 +348,8 @@ void Subscription::apply_answer(StreamId id, protocol::AnswerKind kind,
   if ((extends_first_attempt || delay_ms > problems::kConsumerStalled.limits.waiting_ms) &&
       !ranges.empty() && ranges.front().first <= core_.oldest_unanswered())
     expect_wait(delay_ms + ack_timeout_ms_);
-  if (kind == protocol::AnswerKind::extend) return done({});
+  if (kind == protocol::AnswerKind::extend)
+    return may_grant_locks() ? done({}) : prove_main(std::move(done));
   tell_taken_back();
   if (await_replicas_if_needed()) {
     streams_.at(id).unconfirmed = true;
@@ -644,6 +644,10 @@ bool Subscription::push() {
     if (sent >= kPumpBytes) {
       core_.fetch_failed(*want);
       return false;
+    }
+    if (sent == 0 && await_proof()) {
+      core_.fetch_failed(*want);
+      break;
     }
     if (!find_batch(*want, batch))
       fetch(*want);

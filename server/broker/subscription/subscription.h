@@ -67,6 +67,8 @@ class Subscription {
                    Done<StreamOpened> done);
   // Notes that a consumer has returned in time, although its stream has to wait before it opens.
   void expect_session(std::uint64_t session) { core_.expect_session(session, now()); }
+  // Forgets a worker that has ended, and calls `done` when that is committed.
+  void leave(std::uint64_t session, StatusDone done);
   // `in_hand`: what the application got, where that is known. Otherwise, a worker keeps its jobs
   // for a while.
   void close_stream(StreamKey key, const std::optional<std::vector<OffsetRange>>& in_hand = {});
@@ -197,6 +199,13 @@ class Subscription {
   void await_block_turn(const SubscriptionCore::Want& want);
   void fetch(const SubscriptionCore::Want& want);
   void fetched(const SubscriptionCore::Want& want, Result<batch::Runs> read);
+
+  // The right to grant locks, in subscription_locks.cc.
+  bool may_grant_locks();
+  // Ends all streams with kNotMain if the proof fails and there is still no lease.
+  void prove_main(StatusDone done);
+  // Returns true if deliveries must wait for a proof.
+  bool await_proof();
 
   // Filtering, in subscription_filter.cc.
   struct Filtering;
@@ -341,6 +350,8 @@ class Subscription {
   bool pump_scheduled_ = false;
   bool scanning_due_ = false;
   bool awaits_replicas_ = false;
+  bool awaits_proof_ = false;
+  std::uint64_t proved_until_ms_ = 0;  // a boot time
   std::vector<StatusDone> postponed_;  // only nacks that were in flight when that wait began
   std::vector<std::shared_ptr<QueuedAnswer>> queued_;  // requests in flight of open streams
   bool applies_queued_ = false;

@@ -1,5 +1,5 @@
-// How much unfinished work one subscription tracks on one partition. Only tests use other values
-// than the defaults. A value.
+// How much unfinished work one subscription tracks on one partition. Except for the lease, only
+// tests use other values than the defaults. A value.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +15,7 @@ struct QueueLimits {
   // that could be delivered, and the second one counts all.
   std::uint32_t ready_due = limits::kMaxMatured;
   std::uint32_t all_due = 10 * limits::kMaxMatured;
+  std::uint32_t lease_ms = 0;  // how long a main can continue to grant locks after it was replaced
 };
 
 }  // namespace andyx::server

@@ -154,6 +154,8 @@ Result<CursorChange> read_change(const wire::CursorChange& from) {
   }
   if (from.joined() != nullptr) change.joined.assign(from.joined()->begin(), from.joined()->end());
   if (from.left() != nullptr) change.left.assign(from.left()->begin(), from.left()->end());
+  if (const auto* stored = from.lock_limits_ms())
+    change.lock_limits_ms.assign(stored->begin(), stored->end());
   read_ranges(from.answered(), change.answered);
   read_ranges(from.matured(), change.matured);
   read_ranges(from.removed(), change.removed);
@@ -198,7 +200,8 @@ std::size_t change_bytes(const CursorChange& change) {
              sizeof(wire::AnsweredRange) +
          change.redeliveries.size() * sizeof(wire::RedeliveryRange) +
          change.cancelled_blocks.size() * sizeof(wire::CancelledBlock) + outputs_bytes +
-         ((change.joined.size() + change.left.size()) * sizeof(std::uint64_t));
+         ((change.joined.size() + change.left.size()) * sizeof(std::uint64_t)) +
+         (change.lock_limits_ms.size() * sizeof(std::uint32_t));
 }
 
 std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> changes,
@@ -236,6 +239,8 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
     const auto outputs = write_outputs(builder, change.outputs);
     const auto joined = change.joined.empty() ? 0 : builder.CreateVector(change.joined);
     const auto left = change.left.empty() ? 0 : builder.CreateVector(change.left);
+    const auto lock_limits =
+        change.lock_limits_ms.empty() ? 0 : builder.CreateVector(change.lock_limits_ms);
     const wire::DueKey due_cursor(change.due_cursor.at_us, change.due_cursor.offset);
     tables.push_back(wire::CreateCursorChange(
         builder, change.subscription, static_cast<wire::CursorChangeKind>(change.kind),
@@ -243,7 +248,7 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
         change.delayed, matured, change.dead_lettered, dead_round, change.lost, change.expired,
         reason_texts, change.first_delayed, change.filtered, change.ttl_expired, change.cancelled,
         blocks, change.cancelled_end + 1, change.epoch, outputs, change.next_output_sequence,
-        change.replay_end, removed_ranges, change.has_ttl, joined, left));
+        change.replay_end, removed_ranges, change.has_ttl, joined, left, lock_limits));
   }
   const auto note_bytes = note.version == 0 ? 0 : builder.CreateString(note.bytes);
   auto skipped_ranges = skipped ? write_ranges(builder, skipped->below(kNoOffset)) : 0;

@@ -85,6 +85,7 @@ struct CursorChange {
   // The sessions that have joined or left the Roster of a subscription. A kState lists all as
   // joined.
   std::vector<std::uint64_t> joined{}, left{};
+  std::vector<std::uint32_t> lock_limits_ms{};  // of `joined`; zeros at the end are omitted
 
   bool operator==(const CursorChange&) const = default;
 };

@@ -112,10 +112,14 @@ void StreamTable::follow_policy(const DeliveryPolicy& before, const DeliveryPoli
     const bool new_ack_limit = stream.pipeline && !stream.ack_limit.is_own &&
                                stream.ack_limit.acks != unconfirmed_acks_of(policy);
     const bool is_outdated = new_ack_limit || (new_timeout && stream.inherits_timeout);
-    if (!is_outdated || !stream.live()) continue;
-    change(stream, [&] { stream.draining = stream.outdated = true; });
-    has_outdated_ = true;
+    if (is_outdated) outdate(stream);
   }
+}
+
+void StreamTable::outdate(Stream& stream) {
+  if (!stream.live()) return;
+  change(stream, [&] { stream.draining = stream.outdated = true; });
+  has_outdated_ = true;
 }
 
 std::vector<StreamId> StreamTable::find_outdated() {

@@ -29,6 +29,7 @@ class StreamTable {
     std::uint32_t max_unconfirmed_acks = 0;  // the consumer's own limit; 0: it has none
     std::uint64_t session = 0;  // not 0: the consumer claims its jobs when it opens a stream again
     bool worker = false;        // the stream holds at most one job of a key
+    std::uint32_t lock_limit_ms = 0;  // of a worker that can be given one; see Roster
   };
   struct Stream {
     StreamId id = 0;
@@ -115,6 +116,8 @@ class StreamTable {
 
   // Applies a new policy. Streams that cannot follow it become outdated, and get no more messages.
   void follow_policy(const DeliveryPolicy& before, const DeliveryPolicy& policy);
+  // Stops deliveries to a live stream, so that its consumer opens one with other terms.
+  void outdate(Stream& stream);
   // Returns the outdated streams that hold no messages or are workers.
   std::vector<StreamId> find_outdated();
 

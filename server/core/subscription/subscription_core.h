@@ -164,17 +164,21 @@ class SubscriptionCore {
     bool takes_claims =
         false;  // the session is in the roster, and the stream holds the other claims
     std::vector<OffsetRange> lost_claims{}, finished_claims{}, invalid_claims{};
+    std::uint32_t lock_limit_ms = 0;  // 0: the stream is given none
   };
   // kStaleAttach: a newer epoch was here, or this one is retired. kCreditOverflow. A stream that is
   // attached already starts anew, and one of the same session ends. `claims` must be ascending and
   // committed.
   Result<Attached> attach(StreamId stream, const StreamOptions& options, Now now,
                           std::span<const Claim> claims = {});
-  // Keeps the locks of a stream for limits::kClaimTimeoutMs, so that its consumer can claim them. A
-  // stream without a session or without locks is detached instead.
+  // Keeps the locks of a stream for as long as the Roster waits, so that its consumer can claim
+  // them. A stream without a session or without locks is detached instead.
   void suspend(StreamId stream, Now now);
-  // Restarts that time, or the wait of a new main, for a session whose stream cannot open yet.
+  // Extends that time, or the wait of a new main, for a session whose stream cannot open yet.
   void expect_session(std::uint64_t session, Now now);
+  // Releases the jobs of a session that has ended, and stops waiting for it. Returns the stream
+  // that this has closed, or 0.
+  StreamId leave(std::uint64_t session, Now now);
   // Everything it held waits for redelivery, uncounted: what ended the consumer is not known. After
   // the second end over a message it comes alone, and each further one counts as a failed delivery.
   // Unknown streams are ignored.
@@ -508,8 +512,8 @@ class SubscriptionCore {
   void time_out(std::span<const LockTable::Entry> locks, Now now);
 
   // Claims, and keys that outlast their jobs.
-  void join_roster(StreamId id, StreamId former, std::span<const Claim> claims, Attached& attached,
-                   Now now);
+  void join_roster(StreamId id, StreamId former, std::uint32_t lock_limit_ms,
+                   std::span<const Claim> claims, Attached& attached, Now now);
   bool claim(Stream& stream, Claim job, Now now);
   std::uint64_t next_commit_ticket();
   void pin_until_commit(StreamId stream, OffsetRange range);
@@ -586,7 +590,7 @@ class SubscriptionCore {
   LockTable locks_;
   RetryQueue retries_;
   std::unique_ptr<KeyOrder> keys_;  // of ordered ones
-  Roster roster_;
+  Roster roster_{limits_.lease_ms};
   Starvation starvation_;
   Offset next_ = 0;
   RangeMap<Nothing>

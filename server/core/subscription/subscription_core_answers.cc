@@ -484,7 +484,8 @@ void SubscriptionCore::advance(Now now) {
        suspended != nullptr && suspended->suspended_until_us <= now.steady_us;
        suspended = streams_.first_suspended())
     detach(suspended->id, now);
-  if (roster_.advance(now.steady_us)) cursor_.touch();
+  roster_.advance(now.steady_us);
+  if (roster_.has_changes()) cursor_.touch();
   starvation_.advance(now.steady_us);
   for (const auto& due : retries_.take_due(now.steady_us))
     become_due(due.first, due.last, due.value.avoid);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cassert>
 
-#include "protocol/base/job_limits.h"
 #include "server/core/subscription/subscription_core.h"
 
 namespace andyx::server {
@@ -16,20 +15,31 @@ void SubscriptionCore::suspend(StreamId stream, Now now) {
   if (found->session == 0 || (found->held == 0 && !locks_.has_leftovers_of(stream)))
     return detach(stream, now);
   locks_.extend(stream, LockTable::kAllOffsets, 0);  // Their holder cannot extend them now.
-  streams_.suspend(*found, now.steady_us + (TimeUs{limits::kClaimTimeoutMs} * 1'000));
+  streams_.suspend(*found, roster_.note_absent(found->session, now.steady_us));
 }
 
 void SubscriptionCore::expect_session(std::uint64_t session, Now now) {
-  roster_.expect(session, now.steady_us);
+  const TimeUs until_us = roster_.expect(session, now.steady_us);
   Stream* const former = streams_.find_session(session);
-  if (former != nullptr && former->suspended_until_us != 0)
-    former->suspended_until_us = now.steady_us + (TimeUs{limits::kClaimTimeoutMs} * 1'000);
+  if (former != nullptr && former->suspended_until_us != 0) former->suspended_until_us = until_us;
+}
+
+StreamId SubscriptionCore::leave(std::uint64_t session, Now now) {
+  if (!roster_.contains(session)) return 0;
+  if (const Stream* const found = streams_.find_session(session)) {
+    const StreamId id = found->id;
+    close(id, {}, now);
+    return id;
+  }
+  roster_.leave(session);
+  cursor_.touch();
+  return 0;
 }
 
 // On the same main, a session can claim what its former stream holds. A new main knows only that
 // nobody holds a job that is waiting for its retry.
-void SubscriptionCore::join_roster(StreamId id, StreamId former, std::span<const Claim> claims,
-                                   Attached& attached, Now now) {
+void SubscriptionCore::join_roster(StreamId id, StreamId former, std::uint32_t lock_limit_ms,
+                                   std::span<const Claim> claims, Attached& attached, Now now) {
   RangeMap<Nothing> claimable, lost, finished, invalid, running_on;
   if (former != 0) {
     for (const auto& held : locks_.held_by(former)) claimable.insert(held.first, held.last);
@@ -43,10 +53,13 @@ void SubscriptionCore::join_roster(StreamId id, StreamId former, std::span<const
     attached.ended.push_back(former);
   }
   Stream& stream = *streams_.find(id);
-  const Roster::Standing standing = roster_.join(stream.session);
-  if (standing == Roster::Standing::kNew || standing == Roster::Standing::kReset) cursor_.touch();
   // The entry of a known session may not be committed either.
   streams_.change(stream, [&] { stream.awaited_commit = next_commit_ticket(); });
+  const Roster::Standing standing = roster_.join(
+      stream.session,
+      {.limit_ms = lock_limit_ms, .has_claims = !claims.empty(), .ticket = stream.awaited_commit});
+  if (roster_.has_changes()) cursor_.touch();
+  attached.lock_limit_ms = roster_.limit_ms(stream.session);
   has_joining_ = attached.takes_claims = true;
   for (const Claim& job : claims) {
     const Offset offset = job.offset;
@@ -125,6 +138,9 @@ void SubscriptionCore::report_commit(std::uint64_t ticket, bool is_committed) {
     }
   }
   if (!is_committed) return;
+  for (const std::uint64_t session : roster_.committed(ticket)) {
+    if (Stream* const stream = streams_.find_session(session)) streams_.outdate(*stream);
+  }
   const auto end = std::ranges::upper_bound(uncommitted_, ticket, {}, &Pin::ticket);
   for (auto at = uncommitted_.begin(); at != end; ++at) keys_->unpin(at->key);
   uncommitted_.erase(uncommitted_.begin(), end);

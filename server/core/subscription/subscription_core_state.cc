@@ -84,7 +84,7 @@ void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
   next_ = cursor_.answered().floor();
   raise_floor(log_start);
   next_ = cursor_.answered().floor();
-  if (key_mode_ != KeyOrder::Mode::kQueue) roster_ = {};
+  if (key_mode_ != KeyOrder::Mode::kQueue) roster_ = Roster(limits_.lease_ms);
   if (!injected(InjectedFault::kClaimsIgnored)) roster_.await_members(now.steady_us);
   cursor_.history().for_each([&](const RangeMap<Cursor::History>::Entry& entry) {
     failed_end_ = entry.last + 1;
@@ -149,7 +149,7 @@ std::vector<StreamId> SubscriptionCore::end_outdated(Now now) {
 void SubscriptionCore::change_type(protocol::SubscriptionType type, protocol::SubscriptionMode mode,
                                    bool key_ordered, Now now, KeyOrder::Mode key_mode) {
   while (const Stream* const suspended = streams_.first_suspended()) detach(suspended->id, now);
-  roster_ = {};
+  roster_ = Roster(limits_.lease_ms);
   assert(streams_.empty());
   SubscriptionCore changed(id_, type, mode, key_ordered, limits_, key_mode);
   changed.due_.set_cancelled(due_.cancelled());

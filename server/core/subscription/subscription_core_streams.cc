@@ -42,7 +42,8 @@ Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
       granted.session == 0 ? nullptr : streams_.find_session(granted.session);
   const StreamId former = same_session == nullptr ? 0 : same_session->id;
   streams_.add(stream, granted, policy_);
-  if (granted.session != 0) join_roster(stream, former, claims, attached, now);
+  if (granted.session != 0)
+    join_roster(stream, former, granted.worker ? options.lock_limit_ms : 0, claims, attached, now);
   Stream& added = *streams_.find(stream);
   attached.ack_timeout_us = added.ack_timeout_us;
   attached.max_unconfirmed_acks = added.ack_limit.acks;

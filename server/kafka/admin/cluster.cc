@@ -10,6 +10,7 @@
 #include "server/broker/session/session.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/outcome.h"
+#include "server/kafka/broker_departures.h"
 #include "server/kafka/names.h"
 
 namespace andyx::server::kafka {
@@ -71,7 +72,8 @@ AdminResult<> fill_cluster(Exchange& exchange, const wire::DescribeClusterReques
   for (const NodeRecord& node : image.nodes) {
     const auto last_known =
         std::ranges::find(node.kafka_listeners, exchange.listener(), &KafkaListener::name);
-    if (!request.include_fenced_brokers || node.alive || last_known == node.kafka_listeners.end())
+    if (!request.include_fenced_brokers || last_known == node.kafka_listeners.end() ||
+        (node.alive && !exchange.departures().is_fenced(node.id)))
       continue;
     response.brokers.push_back({.broker_id = static_cast<std::int32_t>(node.id),
                                 .host = last_known->host,
@@ -94,10 +96,12 @@ bool shows_offsets_topic(const Exchange& exchange) {
 
 std::vector<ListedBroker> listed_brokers(const Exchange& exchange) {
   const Image& image = exchange.loop().image();
+  const BrokerDepartures& departures = exchange.departures();
   std::vector<ListedBroker> brokers;
   for (const NodeRecord& node : image.nodes) {
     const KafkaListener* listener = find_listener(image, node.id, exchange.listener());
-    if (listener == nullptr || (node.roles & kBrokerRole) == 0) continue;
+    if (listener == nullptr || (node.roles & kBrokerRole) == 0 || departures.is_fenced(node.id))
+      continue;
     brokers.push_back({static_cast<std::int32_t>(node.id), listener->host, listener->port, {}});
     if (!node.zone.empty()) brokers.back().rack = node.zone;
   }

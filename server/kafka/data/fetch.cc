@@ -238,6 +238,7 @@ NodeId FetchCall::closest_follower(const Part& part, const PartitionRecord& reco
         image.find_node(id)->zone != request_.rack_id)
       continue;
     if (id == record.main) return 0;
+    if (image.find_node(id)->verdict == NodeVerdict::kUnreachable) continue;
     if (closest == 0 || id == self) closest = id;
   }
   return closest;

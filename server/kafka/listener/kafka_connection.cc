@@ -440,7 +440,13 @@ void KafkaConnection::note_request(PendingRequest& request, std::int16_t key) {
       request.state<ClientSoftware>().is_librdkafka)
     known_departures_ = door_.update_departures().count();
   if (is_metadata) return;
-  only_administers_ = only_administers_ && std::ranges::count(kStreamingApis, key) == 0;
+  if (only_administers_ && std::ranges::contains(kStreamingApis, key)) {
+    only_administers_ = false;
+    if (request.state<ClientSoftware>().is_librdkafka)
+      known_silences_ = door_.update_departures().silent_count();
+  }
+  holds_locks_ = holds_locks_ || key == wire::ShareFetchRequest::kApi.key;
+  awaits_fetch_ = key == wire::FetchRequest::kApi.key;
   // librdkafka adds the partitions of the preceding records a moment after it adds the offsets.
   if (key != wire::AddPartitionsToTxnRequest::kApi.key)
     adds_offsets_ = key == wire::AddOffsetsToTxnRequest::kApi.key;
@@ -448,7 +454,8 @@ void KafkaConnection::note_request(PendingRequest& request, std::int16_t key) {
 
 // After AddOffsetsToTxn, librdkafka waits for its cached group coordinator, even if that broker is
 // gone. Any closed connection makes it look for the new one. A producer that was merely slow
-// reconnects and continues its transaction. Likewise, an admin client fetches the brokers again.
+// reconnects and continues its transaction. Likewise, an admin client fetches the brokers again,
+// and so does a client that may be waiting for a silent broker.
 void KafkaConnection::wake_stalled_client(std::uint64_t idle_ms) {
   if (adds_offsets_ && idle_ms >= kStalledOffsetsMs &&
       door_.update_departures().may_have_stale_coordinators()) {
@@ -457,6 +464,9 @@ void KafkaConnection::wake_stalled_client(std::uint64_t idle_ms) {
   } else if (only_administers_ && known_departures_ && idle_ms >= kIdleAdminMs &&
              *known_departures_ != door_.update_departures().count()) {
     close({ErrorCode::kConnectionLost, "the client has metadata that lists an offline broker"});
+  } else if (known_silences_ && !holds_locks_ && (in_flight_.empty() || awaits_fetch_) &&
+             *known_silences_ != door_.update_departures().silent_count()) {
+    close({ErrorCode::kConnectionLost, "the client may be waiting for a silent broker"});
   }
 }
 

@@ -97,6 +97,8 @@ class KafkaConnection final : private link::FrameHandler, private ConnectionMemo
 
   // The number of departures of brokers when librdkafka last asked for metadata.
   std::optional<std::uint64_t> known_departures_;
+  // BrokerDepartures::silent_count() when librdkafka began to produce or consume.
+  std::optional<std::uint64_t> known_silences_;
 
   SharedBytes next_;  // a complete request that has not started; nothing is read meanwhile
   std::deque<InFlight> in_flight_;
@@ -108,6 +110,8 @@ class KafkaConnection final : private link::FrameHandler, private ConnectionMemo
   bool receiving_large_ = false;  // memory has been requested for the next request
   bool adds_offsets_ = false;     // AddOffsetsToTxn was not followed by a later step
   bool only_administers_ = true;  // no request has shown that the client produces or consumes
+  bool holds_locks_ = false;      // a share consumer has fetched, and its locks end with it
+  bool awaits_fetch_ = false;     // the last request was a Fetch
   bool send_queue_full_ = false;
   bool paused_ = false;
   bool rejected_ = false;  // a request in flight will close the connection

@@ -2,9 +2,11 @@
 
 #include <utility>
 
+#include "frame_generated.h"
 #include "server/api/password_hasher.h"
 #include "server/broker/assembly/broker_loop.h"
 #include "server/broker/memory/memory_governor.h"
+#include "server/cluster/node_links.h"
 #include "server/kafka/data/fetch_session_cache.h"
 
 namespace andyx::server::kafka {
@@ -50,8 +52,31 @@ void KafkaDoor::every_second() {
   fetch_sessions_->expire();
 }
 
+// If the node has stopped or crashed, its host refuses connections, and its clients know that too.
+void KafkaDoor::check_silence(NodeId departed) {
+  constexpr std::uint32_t kSilentAfterMs = 1'000;
+  const auto node = loop_.image().find_node(departed);
+  if (!node || node->left_behind || loop_.links() == nullptr ||
+      departed == loop_.node().config.node_id)
+    return;
+  loop_.links()->call(
+      net::Address{node->host, node->port},
+      [](flatbuffers::FlatBufferBuilder& builder) {
+        return frame::Body{static_cast<std::uint8_t>(protocol::Body::Ping),
+                           protocol::CreatePing(builder).Union()};
+      },
+      kSilentAfterMs,
+      [this, departed](const Result<NodeFrame>& pong) {
+        if (pong || pong.error().refused) return;
+        const ErrorCode code = pong.error().code;
+        if (code == ErrorCode::kTimedOut || code == ErrorCode::kUnreachable)
+          departures_.found_silent(departed);
+      });
+}
+
 void KafkaDoor::short_tick() {
   update_departures();
+  for (const NodeId departed : departures_.take_departed()) check_silence(departed);
   for (const std::uint64_t id : std::exchange(throttled_, {})) {
     if (KafkaConnection* connection = find(id)) connection->advance();
   }

@@ -39,6 +39,7 @@ class KafkaDoor final : public ListeningDoor<KafkaConnection> {
  private:
   std::unique_ptr<KafkaConnection> make(std::uint64_t id,
                                         std::unique_ptr<net::Connection> connection) override;
+  void check_silence(NodeId departed);
 
   const KafkaListenerConfig& listener_;
   const std::shared_ptr<PasswordHasher> hasher_;  // shared by all Kafka doors of the node

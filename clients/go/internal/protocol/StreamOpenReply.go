@@ -186,8 +186,20 @@ func (rcv *StreamOpenReply) InvalidClaimsLength() int {
 	return 0
 }
 
+func (rcv *StreamOpenReply) LockLimitMs() uint32 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(26))
+	if o != 0 {
+		return rcv._tab.GetUint32(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StreamOpenReply) MutateLockLimitMs(n uint32) bool {
+	return rcv._tab.MutateUint32Slot(26, n)
+}
+
 func StreamOpenReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(11)
+	builder.StartObject(12)
 }
 func StreamOpenReplyAddFloor(builder *flatbuffers.Builder, floor uint64) {
 	builder.PrependUint64Slot(0, floor, 0)
@@ -230,6 +242,9 @@ func StreamOpenReplyAddInvalidClaims(builder *flatbuffers.Builder, invalidClaims
 }
 func StreamOpenReplyStartInvalidClaimsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(16, numElems, 8)
+}
+func StreamOpenReplyAddLockLimitMs(builder *flatbuffers.Builder, lockLimitMs uint32) {
+	builder.PrependUint32Slot(11, lockLimitMs, 0)
 }
 func StreamOpenReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -30,10 +30,12 @@ type (
 		MaxMessageBytes uint32
 		IdleTimeoutMs   uint32
 		FrontDoor       bool
+		ClusterTimeUs   int64
 	}
 	Pong struct {
-		SlowedMs uint32
-		SlowedBy string
+		SlowedMs      uint32
+		SlowedBy      string
+		ClusterTimeUs int64
 	}
 	Done       struct{ OutputsDropped bool }
 	ErrorReply struct {
@@ -137,6 +139,7 @@ type (
 		LostClaims         []Range
 		FinishedClaims     []Range
 		InvalidClaims      []Range
+		LockLimitMs        uint32
 	}
 	StreamClosed struct {
 		Stream uint32
@@ -239,11 +242,11 @@ func body(kind protocol.Body, t flatbuffers.Table) any {
 	case protocol.BodyHelloReply:
 		var in protocol.HelloReply
 		in.Init(t.Bytes, t.Pos)
-		return &HelloReply{in.Version(), string(in.ServerVersion()), string(in.ClusterId()), in.NodeId(), in.MaxFrameBytes(), in.MaxMessageBytes(), in.IdleTimeoutMs(), in.FrontDoor()}
+		return &HelloReply{in.Version(), string(in.ServerVersion()), string(in.ClusterId()), in.NodeId(), in.MaxFrameBytes(), in.MaxMessageBytes(), in.IdleTimeoutMs(), in.FrontDoor(), in.ClusterTimeUs()}
 	case protocol.BodyPong:
 		var in protocol.Pong
 		in.Init(t.Bytes, t.Pos)
-		return &Pong{in.SlowedMs(), string(in.SlowedBy())}
+		return &Pong{in.SlowedMs(), string(in.SlowedBy()), in.ClusterTimeUs()}
 	case protocol.BodyDone:
 		var in protocol.Done
 		in.Init(t.Bytes, t.Pos)
@@ -293,7 +296,7 @@ func body(kind protocol.Body, t flatbuffers.Table) any {
 		return &StreamOpenReply{
 			in.Pipelined(), in.AckTimeoutMs(), in.MaxUnconfirmedAcks(), in.TakesClaims(),
 			ranges(in.LostClaimsLength(), in.LostClaims), ranges(in.FinishedClaimsLength(), in.FinishedClaims),
-			ranges(in.InvalidClaimsLength(), in.InvalidClaims),
+			ranges(in.InvalidClaimsLength(), in.InvalidClaims), in.LockLimitMs(),
 		}
 	case protocol.BodyStreamClosed:
 		var in protocol.StreamClosed

@@ -1460,6 +1460,7 @@ class Consumer:
                 "max_unconfirmed_acks": self._own_unconfirmed_acks(),
                 "session": self._session if self._type is SubscriptionType.QUEUE else 0,
                 "worker": self._is_worker,
+                "takes_lock_limit": self._is_worker,
             }
         )
 

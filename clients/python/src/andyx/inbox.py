@@ -284,6 +284,7 @@ class Inbox:
         self.lockstep = False  # each message waits until the previous answer is confirmed
         self.one_at_a_time = False  # the stream is pipelined, or belongs to a queue
         self.takes_claims = False  # see "Claims and workers" in docs/protocol.md
+        self.lock_limit_ms = 0  # of a worker; 0 if the server has specified none
 
         self.jobs = JobTable()  # of a queue: the part of `in_hand` that a stream can claim
         self.on_late: Callable[[int], None] = lambda _: None  # gets the number of late acks

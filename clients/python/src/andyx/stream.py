@@ -87,6 +87,7 @@ class PartitionStream:
         self.is_open = False
         self.retiring = False
         self.floor = 0  # the ack floor when it opened
+        self.requested_at = time.monotonic()
         self.pause_reason: Error | None = None  # until the next confirmation
         self._owner = owner
         self._inbox = inbox
@@ -137,6 +138,7 @@ class PartitionStream:
             self._inbox.ack_timeout_ms = table.AckTimeoutMs()
             self._inbox.max_unconfirmed = table.MaxUnconfirmedAcks()
             self._inbox.takes_claims = table.TakesClaims()
+            self._inbox.lock_limit_ms = table.LockLimitMs()
             self.floor = table.Floor()
             if self._inbox.takes_claims:
                 self._apply_rejected_claims(reply)

@@ -6,6 +6,7 @@ See "Claims and workers" in docs/protocol.md.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
 import logging
 import time
@@ -20,6 +21,8 @@ from .offsets import Range, ranges_of
 from .values import AnswerKind, SubscriptionType
 
 _WAIT_FOR_TOPIC_SECONDS = 0.25
+_IMPLIED_LOCK_LIMIT_MS = 5_000  # if the server specifies none
+_LEAVE_SECONDS = 2
 
 _log = logging.getLogger("andyx")
 
@@ -79,8 +82,13 @@ class WorkConsumer(Consumer):
         """Called with a partition and the offsets of running jobs that the news applies to."""
         # By partition: when the oldest extension since the last confirmation was due.
         self._unconfirmed_since: dict[int, float] = {}
+        self._extended_at: dict[int, float] = {}  # likewise, for the latest extension
 
     # ---- For the worker ----
+
+    def lock_limit_seconds(self, partition: int) -> float:
+        """Returns how long a job may run without a confirmation of its lock."""
+        return (self._inboxes[partition].lock_limit_ms or _IMPLIED_LOCK_LIMIT_MS) / 1000
 
     def extend_running(self, partition: int, offsets: list[int]) -> float:
         """Extends the jobs that are locked, and returns how long extensions have been unconfirmed.
@@ -92,10 +100,18 @@ class WorkConsumer(Consumer):
         ranges = ranges_of([offset for offset in offsets if offset in locked])
         if not ranges:
             return 0
+        self._extended_at[partition] = now
         if partition in self._streams:
-            confirmed = functools.partial(self._unconfirmed_since.pop, partition, None)
+            confirmed = functools.partial(self._locks_confirmed, partition, now)
             self._streams[partition].answer_apart(AnswerKind.EXTEND, ranges, confirmed)
         return now - self._unconfirmed_since.setdefault(partition, now)
+
+    def _locks_confirmed(self, partition: int, sent_at: float) -> None:
+        """A confirmation counts from its request, because it can have been delayed."""
+        if sent_at >= self._extended_at.get(partition, 0):
+            self._unconfirmed_since.pop(partition, None)
+        elif partition in self._unconfirmed_since:
+            self._unconfirmed_since[partition] = max(self._unconfirmed_since[partition], sent_at)
 
     def respond(
         self, kind: AnswerKind, partition: int, offset: int, delay_ms: int = 0, reason: str = ""
@@ -139,6 +155,31 @@ class WorkConsumer(Consumer):
     def _report_late_acknowledgements(self) -> None:
         pass
 
+    async def _detach(self) -> None:
+        """Also makes the mains forget the session.
+
+        StreamClose can reach a main that has just been replaced, whose successor would then wait
+        for the whole lock limit.
+        """
+        if self._ended is not None or time.monotonic() >= self._close_by:
+            await super()._detach()
+            return
+        self._drop_streams()
+        leaving = [self._leave(inbox.partition) for inbox in self._inboxes if inbox.lock_limit_ms]
+        await asyncio.gather(super()._detach(), *leaving)
+
+    async def _leave(self, partition: int) -> None:
+        fields = {
+            "topic_id": self._topic_id,
+            "partition": partition,
+            "subscription_id": self._subscription_id,
+            "session": self._session,
+            "leave": True,
+        }
+        with contextlib.suppress(TimeoutError, Error):
+            async with asyncio.timeout(min(_LEAVE_SECONDS, self._close_by - time.monotonic())):
+                await self._cluster.call("StreamOpen", fields, node=self._routes[partition].node)
+
     async def open(self) -> None:
         """Waits for a server and for the topic, and attaches. The partitions open afterwards."""
         logged = ""
@@ -169,7 +210,7 @@ class WorkConsumer(Consumer):
                 )
             )
             return
-        self._unconfirmed_since.pop(partition, None)
+        self._locks_confirmed(partition, self._streams[partition].requested_at)
         super().stream_opened(partition)
 
     def outputs_rejected(self, reason: Error) -> None:

@@ -25,7 +25,6 @@ _MAX_CONCURRENCY = 10_000
 _CHECK_SECONDS = 0.05  # the period of the checks of `stop` and of the time limit
 _EXTEND_SECONDS = 1.0
 _EXTENSIONS_PER_ACK_TIMEOUT = 4
-_LOCK_SECONDS = 5.0  # how long the server keeps the jobs of a worker that has lost its stream
 _GRACE_SECONDS = 3.0  # for cancelled handlers, and for the flush after an interruption
 # From the shutdown timeout to the end of the flush. The margin covers the delay in noticing `stop`.
 _CLOSE_SECONDS = 4.0 - 2 * _CHECK_SECONDS
@@ -298,10 +297,11 @@ class Worker:
                 by_partition.setdefault(run.message.partition, {})[run.message.offset] = job
         for partition, jobs in by_partition.items():
             unconfirmed_seconds = self._consumer.extend_running(partition, list(jobs))
+            limit = self._consumer.lock_limit_seconds(partition)
             # The last confirmation was one period before the first unconfirmed extension.
-            if unconfirmed_seconds + period >= _LOCK_SECONDS:
+            if unconfirmed_seconds + period >= limit:
                 for job in jobs.values():
-                    if now - self._runs[job].started + period >= _LOCK_SECONDS:
+                    if now - self._runs[job].started + period >= limit:
                         self._lock_in_doubt(job, self._runs[job])
 
     def _warn_if_paused(self, run: _Run, now: float) -> None:
@@ -310,7 +310,8 @@ class Worker:
         A finished claim then no longer shows whether the job has also run elsewhere.
         """
         seconds = now - max(run.started, self._extended_at)
-        if seconds >= _LOCK_SECONDS and not run.is_in_doubt:
+        limit = self._consumer.lock_limit_seconds(run.message.partition)
+        if seconds >= limit and not run.is_in_doubt:
             run.is_in_doubt = True
             what = f"may have lost its lock: the worker was paused for {seconds:.0f} s"
             self._warn("lock_lost", run, what)

@@ -21,6 +21,7 @@ struct JobFixture {
     bool is_ordered = true;
     QueueLimits limits{};
     std::uint32_t max_deliveries = 0;
+    std::uint32_t lock_limit_ms = 0;
   };
 
   Terms terms;
@@ -78,7 +79,8 @@ struct JobFixture {
                              .credit_messages = credit,
                              .inherit = true,
                              .session = session == 0 ? stream : session,
-                             .worker = is_worker};
+                             .worker = is_worker,
+                             .lock_limit_ms = terms.lock_limit_ms};
     auto attached = core.attach(stream, with, now, claims).value();
     commit();
     return attached;

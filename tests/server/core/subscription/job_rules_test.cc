@@ -222,6 +222,99 @@ TEST_CASE("partitions retry the jobs of one crashed worker at different times") 
   CHECK(delays_us.size() == 4);
 }
 
+// Alice is running job 0, and Bob has room for it.
+struct RunningAlice : JobFixture {
+  static constexpr TimeUs kWaitUs = 16'500'000;
+
+  RunningAlice() : JobFixture({.limits = {.lease_ms = 1'500}, .lock_limit_ms = 15'000}) {
+    append({{7}});
+    REQUIRE(attach(kAlice, 1).lock_limit_ms == 15'000);
+    REQUIRE(deliver() == JobOffsets{0});
+    attach(kBob, 1);
+  }
+
+  void move_main() {
+    fail_over();
+    attach(kBob, 1);
+  }
+
+  // Returns how much of this time has passed when Bob gets the job.
+  TimeUs await_job(TimeUs at_most_us) {
+    constexpr TimeUs kStepUs = kJobSecond / 10;
+    TimeUs passed_us = 0;
+    for (; passed_us < at_most_us && deliver().empty(); passed_us += kStepUs) {
+      pass_time(kStepUs);
+      commit();
+    }
+    return passed_us;
+  }
+};
+
+TEST_CASE("a job stays locked for its worker's limit and one lease") {
+  RunningAlice f;
+  SUBCASE("on the same main") { f.core.suspend(kAlice, f.now); }
+  SUBCASE("on a new main") { f.move_main(); }
+  CHECK(f.await_job(JobFixture::kLockUs) == RunningAlice::kWaitUs);
+}
+
+TEST_CASE("a worker that takes no limit is awaited for five seconds and one lease") {
+  JobFixture f({.limits = {.lease_ms = 1'500}});
+  f.append({{7}});
+  CHECK(f.attach(kAlice, 1).lock_limit_ms == 0);
+  CHECK(f.core.state().lock_limits_ms.empty());
+  f.fail_over();
+  f.attach(kBob, 1);
+  f.pass_time(6'499'999);
+  CHECK(f.deliver().empty());
+  f.pass_time(1);
+  CHECK(f.deliver() == JobOffsets{0});
+}
+
+TEST_CASE("the wait for a crashed worker does not start again with each main") {
+  RunningAlice f;
+  f.core.suspend(kAlice, f.now);
+  TimeUs waited_us = 0;
+  for (int move = 0; move < 3; ++move) {
+    waited_us += f.await_job(4 * kJobSecond);
+    f.move_main();
+  }
+  CHECK(waited_us + f.await_job(JobFixture::kLockUs) == RunningAlice::kWaitUs);
+}
+
+TEST_CASE("a worker that returns late gets its whole limit only after that is committed") {
+  RunningAlice f;
+  f.move_main();
+  f.await_job(10 * kJobSecond);
+  const std::size_t records = f.log.size();
+  CHECK(f.attach(kAlice, 1, true, {0}).lock_limit_ms == 5'000);
+  SUBCASE("the commit is lost") {
+    f.log.resize(records);
+    f.move_main();
+    CHECK(f.await_job(JobFixture::kLockUs) == 6'500'000);
+  }
+  SUBCASE("it opens another stream") {
+    CHECK(f.core.end_outdated(f.now) == std::vector<StreamId>{kAlice});
+    const auto attached = f.attach(kAliceAgain, 1, true, {0}, kAlice);
+    CHECK(attached.lost_claims.empty());
+    CHECK(attached.lock_limit_ms == 15'000);
+    CHECK(f.core.end_outdated(f.now).empty());
+    f.move_main();
+    CHECK(f.await_job(JobFixture::kLockUs) == RunningAlice::kWaitUs);
+  }
+}
+
+TEST_CASE("no main waits for a worker that has left") {
+  RunningAlice f;
+  SUBCASE("its stream is open") {}
+  SUBCASE("it has lost its stream") { f.core.suspend(kAlice, f.now); }
+  SUBCASE("the main has moved") { f.move_main(); }
+  f.core.leave(kAlice, f.now);
+  CHECK(f.deliver() == JobOffsets{0});
+  f.commit();
+  f.move_main();
+  CHECK(f.deliver() == JobOffsets{0});
+}
+
 TEST_CASE("a worker that has lost its connection keeps its running jobs for five seconds") {
   JobFixture f({.is_ordered = false});
   f.append({{}, {}});

@@ -153,7 +153,21 @@ class StreamOpen(object):
         o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(34))
         return o == 0
 
-def StreamOpenStart(builder): builder.StartObject(16)
+    # StreamOpen
+    def TakesLockLimit(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(36))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # StreamOpen
+    def Leave(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(38))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def StreamOpenStart(builder): builder.StartObject(18)
 def Start(builder):
     return StreamOpenStart(builder)
 def StreamOpenAddTopicId(builder, topicId): builder.PrependUint32Slot(0, topicId, 0)
@@ -207,6 +221,12 @@ def AddClaims(builder, claims):
 def StreamOpenStartClaimsVector(builder, numElems): return builder.StartVector(16, numElems, 8)
 def StartClaimsVector(builder, numElems):
     return StreamOpenStartClaimsVector(builder, numElems)
+def StreamOpenAddTakesLockLimit(builder, takesLockLimit): builder.PrependBoolSlot(16, takesLockLimit, 0)
+def AddTakesLockLimit(builder, takesLockLimit):
+    return StreamOpenAddTakesLockLimit(builder, takesLockLimit)
+def StreamOpenAddLeave(builder, leave): builder.PrependBoolSlot(17, leave, 0)
+def AddLeave(builder, leave):
+    return StreamOpenAddLeave(builder, leave)
 def StreamOpenEnd(builder): return builder.EndObject()
 def End(builder):
     return StreamOpenEnd(builder)

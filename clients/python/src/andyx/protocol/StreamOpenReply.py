@@ -152,7 +152,14 @@ class StreamOpenReply(object):
         o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
         return o == 0
 
-def StreamOpenReplyStart(builder): builder.StartObject(11)
+    # StreamOpenReply
+    def LockLimitMs(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(26))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
+        return 0
+
+def StreamOpenReplyStart(builder): builder.StartObject(12)
 def Start(builder):
     return StreamOpenReplyStart(builder)
 def StreamOpenReplyAddFloor(builder, floor): builder.PrependUint64Slot(0, floor, 0)
@@ -197,6 +204,9 @@ def AddInvalidClaims(builder, invalidClaims):
 def StreamOpenReplyStartInvalidClaimsVector(builder, numElems): return builder.StartVector(16, numElems, 8)
 def StartInvalidClaimsVector(builder, numElems):
     return StreamOpenReplyStartInvalidClaimsVector(builder, numElems)
+def StreamOpenReplyAddLockLimitMs(builder, lockLimitMs): builder.PrependUint32Slot(11, lockLimitMs, 0)
+def AddLockLimitMs(builder, lockLimitMs):
+    return StreamOpenReplyAddLockLimitMs(builder, lockLimitMs)
 def StreamOpenReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return StreamOpenReplyEnd(builder)
