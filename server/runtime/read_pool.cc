@@ -9,15 +9,18 @@ namespace andyx::server {
 unsigned ReadPool::default_threads(unsigned cores, std::uint64_t memory_limit_bytes) {
   constexpr std::uint64_t kMemoryPerThreadBytes = std::uint64_t{128} << 20;
   const unsigned wanted = std::clamp(4 * cores, 16U, 64U);
-  return static_cast<unsigned>(
+  const auto for_large_reads = static_cast<unsigned>(
       std::clamp<std::uint64_t>(memory_limit_bytes / kMemoryPerThreadBytes, 4, wanted));
+  return for_large_reads + (for_large_reads / 3);
 }
 
 ReadPool::ReadPool(unsigned threads, std::size_t max_queued, const char* thread_name,
                    storage::BackgroundBudget* budget)
     : budget_(budget),
       wakes_(threads),
-      max_background_(std::max(threads / 4, 1U)),
+      foreground_{.max_running = threads},
+      bulk_{.max_running = threads - (threads / 4), .max_overtakes = 1},
+      background_{.max_running = std::max(threads / 4, 1U), .max_overtakes = kMaxOvertakes},
       max_queued_(max_queued) {
   idle_.reserve(threads);
   for (unsigned i = 0; i < threads; ++i)
@@ -35,6 +38,10 @@ void ReadPool::stop() {
 
 bool ReadPool::submit(Job&& job) { return push(foreground_, std::move(job), true); }
 
+bool ReadPool::submit_read(std::size_t bytes, Job&& job) {
+  return push(bytes > kMaxSmallReadBytes ? bulk_ : foreground_, std::move(job), true);
+}
+
 bool ReadPool::submit_paced(Job&& job) { return push(foreground_, std::move(job), false); }
 
 bool ReadPool::submit_background(Job&& job) { return push(background_, std::move(job), false); }
@@ -43,9 +50,7 @@ bool ReadPool::push(Queue& queue, Job&& job, bool is_load) {
   std::unique_lock lock(mutex_);
   if (stopping_ || queue.jobs.size() >= max_queued_) return false;
   queue.jobs.push_back({std::move(job), is_load});
-  const bool must_wait =
-      &queue == &background_ && queue.running + queue.jobs.size() > max_background_;
-  if (idle_.empty() || must_wait) return true;
+  if (idle_.empty() || queue.running + queue.jobs.size() > queue.max_running) return true;
   net::Condition* const wake = idle_.back();
   idle_.pop_back();
   lock.unlock();
@@ -55,14 +60,15 @@ bool ReadPool::push(Queue& queue, Job&& job, bool is_load) {
 
 // Returns null if no job may start now. The caller holds the mutex.
 ReadPool::Queue* ReadPool::next_queue() {
-  if (!background_.jobs.empty() && background_.running < max_background_) {
-    if (foreground_.jobs.empty() || overtakes_ == kMaxOvertakes) {
-      overtakes_ = 0;
-      return &background_;
-    }
-    ++overtakes_;
-  }
-  return foreground_.jobs.empty() ? nullptr : &foreground_;
+  const auto has_turn = [](Queue& queue, bool others_wait) {
+    if (!queue.may_start()) return false;
+    const bool is_overtaken = others_wait && queue.overtakes < queue.max_overtakes;
+    queue.overtakes = is_overtaken ? queue.overtakes + 1 : 0;
+    return !is_overtaken;
+  };
+  if (has_turn(background_, foreground_.may_start() || bulk_.may_start())) return &background_;
+  if (has_turn(bulk_, foreground_.may_start())) return &bulk_;
+  return foreground_.may_start() ? &foreground_ : nullptr;
 }
 
 void ReadPool::work(net::Condition& wake) {

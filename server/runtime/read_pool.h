@@ -32,6 +32,9 @@ class ReadPool {
 
   // Any thread. False when the queue is full or the pool stops: `job` is then still the caller's.
   bool submit(Job&& job);
+  // The same for a read of about `bytes`. Those above kMaxSmallReadBytes get at most three quarters
+  // of the threads, and take turns with the other jobs, so that a replay does not delay a lookup.
+  bool submit_read(std::size_t bytes, Job&& job);
   // The same for a job that is charged to the budget, and so does not reduce it.
   bool submit_paced(Job&& job);
   // The same for work that no client waits for. It gets at most a quarter of the threads, and
@@ -39,6 +42,7 @@ class ReadPool {
   bool submit_background(Job&& job);
   storage::BackgroundBudget* budget() const { return budget_; }  // may be null
   static constexpr unsigned kMaxOvertakes = 16;
+  static constexpr std::size_t kMaxSmallReadBytes = std::size_t{64} << 10;
 
  private:
   struct Queued {
@@ -46,8 +50,12 @@ class ReadPool {
     bool is_load = false;  // for the budget
   };
   struct Queue {
-    std::deque<Queued> jobs;
-    unsigned running = 0;
+    unsigned max_running = 0;
+    unsigned max_overtakes = 0;  // by the jobs of more urgent queues, before each of its turns
+    std::deque<Queued> jobs{};
+    unsigned running = 0, overtakes = 0;
+
+    bool may_start() const { return !jobs.empty() && running < max_running; }
   };
 
   bool push(Queue& queue, Job&& job, bool is_load);
@@ -59,8 +67,7 @@ class ReadPool {
   std::vector<net::Condition> wakes_;  // one for each thread
   // The last thread to become idle is woken first, so a light load uses few stacks and heaps.
   std::vector<net::Condition*> idle_;
-  Queue foreground_, background_;
-  unsigned max_background_, overtakes_ = 0;
+  Queue foreground_, bulk_, background_;
   std::size_t max_queued_;
   bool stopping_ = false;
   std::vector<net::Thread> threads_;

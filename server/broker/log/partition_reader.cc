@@ -230,7 +230,8 @@ void PartitionReader::read_together(std::span<const ShortRead> reads, Isolation 
     wanted_bytes += max_bytes;
   }
   ++loop.counters().read_tasks;
-  loop.off_loop([&loop, wanted_bytes, parts = std::move(parts), done = std::move(done)]() mutable {
+  ReadPool::Job job = [&loop, wanted_bytes, parts = std::move(parts),
+                       done = std::move(done)]() mutable {
     MemoryGate& gate = loop.node().governor->gate(Share::kSend);
     MemoryCharge memory = gate.charge(0);
     std::vector<LogRun> runs(parts.size());
@@ -247,15 +248,21 @@ void PartitionReader::read_together(std::span<const ShortRead> reads, Isolation 
       done(std::move(runs));
       loop.node().governor->memory_freed(loop);
     });
-  });
+  };
+  loop.read_off_loop(wanted_bytes, std::move(job));
 }
 
 std::size_t PartitionReader::estimate_uncached_bytes(Offset offset, Offset end) const {
   if (const Offset first = cache_.first_offset(); offset < first) end = std::min(end, first);
   const auto state = loop_.node().shard->log_state(data_log(partition_.id()));
   if (!state || state->end_offset <= state->start_offset) return 0;
-  const double share = static_cast<double>(end - offset) /
-                       static_cast<double>(state->end_offset - state->start_offset);
+  // The skipped offsets of a gap take as much room as one small message.
+  const auto weight = [this](Offset from, Offset to) {
+    const std::uint64_t others = skipped_.others_in(from, to);
+    return static_cast<double>(others) +
+           (static_cast<double>(to - from - others) / batch::kMaxGapOffsets);
+  };
+  const double share = weight(offset, end) / weight(state->start_offset, state->end_offset);
   return static_cast<std::size_t>(std::min(share, 1.0) * static_cast<double>(state->bytes));
 }
 
@@ -307,7 +314,10 @@ void PartitionReader::submit(LogRead read) {
   read.source = partition_.location().source();
   ReadPool* const pool = partition_.location().pool_for(read.offset);
   ++loop_.counters().read_tasks;
-  loop_.off_loop([this, read = std::move(read)]() mutable { read_in_pool(std::move(read)); }, pool);
+  const std::size_t disk_bytes = read.cached.empty() ? read.max_bytes : 0;
+  ReadPool::Job job = [this, read = std::move(read)]() mutable { read_in_pool(std::move(read)); };
+  if (pool != nullptr) return loop_.off_loop(std::move(job), pool);
+  loop_.read_off_loop(disk_bytes, std::move(job));
 }
 
 // The size of a read is known only afterwards. Checking for memory here, and not when the read is

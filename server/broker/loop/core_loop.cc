@@ -31,6 +31,12 @@ void CoreLoop::off_loop(ReadPool::Job job, ReadPool* other_pool, bool is_backgro
   });
 }
 
+void CoreLoop::read_off_loop(std::size_t bytes, ReadPool::Job job) {
+  if (node_.read_pool->submit_read(bytes, std::move(job))) return;
+  // NOLINTNEXTLINE(bugprone-use-after-move): a pool leaves a rejected job to its caller.
+  loop_->post([=, this, job = std::move(job)]() mutable { read_off_loop(bytes, std::move(job)); });
+}
+
 Session* CoreLoop::find_session(std::uint64_t id) const {
   const auto found = sessions_.find(id);
   return found == sessions_.end() ? nullptr : found->second;

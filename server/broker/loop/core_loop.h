@@ -67,6 +67,9 @@ class CoreLoop {
 
   // To the read pool; while that is full, once more at each turn of the loop.
   void off_loop(ReadPool::Job job, ReadPool* other_pool = nullptr, bool is_background = false);
+  // Does the same for a read of about `bytes` from the disk, which may wait behind other large
+  // ones.
+  void read_off_loop(std::size_t bytes, ReadPool::Job job);
   // Calls `done(true)` when the loop's image has reached `version` and its partitions are open,
   // possibly immediately. `until_ms` limits only the wait for the image.
   void when_image(Position version, std::uint64_t until_ms, ImageWaiters::Done done);

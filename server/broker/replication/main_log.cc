@@ -256,29 +256,33 @@ void MainLog::read_for(const AnswerFetch& action, Puller& known) {
 // sent with them.
 void MainLog::read_backlog(const AnswerFetch& action, std::size_t max_bytes, BatchesDone done) {
   const Offset from = action.answer.from;
-  if (!core_ || core_->waits_for(action.replica) || action.answer.marks != CompactionMarks{} ||
+  const Awaited awaited = core_ && core_->waits_for(action.replica) ? Awaited::kYes : Awaited::kNo;
+  if (!core_ || awaited == Awaited::kYes || action.answer.marks != CompactionMarks{} ||
       loop_.node().governor->limits_read_ahead())
-    return read_directly(from, max_bytes, std::move(done));
+    return read_directly(from, max_bytes, awaited, std::move(done));
   BatchesDone checked = [this, from, max_bytes,
                          done = std::move(done)](Result<batch::Runs> read) mutable {
     if (read && !read->empty() && read->base_offset() == from) return done(std::move(read));
-    read_directly(from, max_bytes, std::move(done));
+    read_directly(from, max_bytes, Awaited::kNo, std::move(done));
   };
   log_.owner_.read_ahead(from, max_bytes, std::move(checked));
 }
 
 // `done` keeps this log alive.
-void MainLog::read_directly(Offset from, std::size_t max_bytes, BatchesDone done) {
-  loop_.off_loop([this, from, max_bytes, done = std::move(done)]() mutable {
+void MainLog::read_directly(Offset from, std::size_t max_bytes, Awaited awaited, BatchesDone done) {
+  ReadPool::Job job = [this, from, max_bytes, awaited, done = std::move(done)]() mutable {
     auto read = read_for_replica(*loop_.node().shard, log_.id(), from, max_bytes);
     loop_.net_loop().post(
-        [this, from, max_bytes, read = std::move(read), done = std::move(done)]() mutable {
+        [this, from, max_bytes, awaited, read = std::move(read), done = std::move(done)]() mutable {
           if (read || read.error().code != ErrorCode::kOverloaded) return done(std::move(read));
-          log_.shared_.disks.retry_read([this, from, max_bytes, again = std::move(done)]() mutable {
-            read_directly(from, max_bytes, std::move(again));
-          });
+          log_.shared_.disks.retry_read(
+              [this, from, max_bytes, awaited, again = std::move(done)]() mutable {
+                read_directly(from, max_bytes, awaited, std::move(again));
+              });
         });
-  });
+  };
+  if (awaited == Awaited::kYes) return loop_.off_loop(std::move(job));
+  loop_.read_off_loop(max_bytes, std::move(job));
 }
 
 // With nothing: the replica asks again.

@@ -71,7 +71,7 @@ class MainLog {
   void read_for(const AnswerFetch& action, Puller& puller);
   using BatchesDone = std::move_only_function<void(Result<batch::Runs>)>;
   void read_backlog(const AnswerFetch& action, std::size_t max_bytes, BatchesDone done);
-  void read_directly(Offset from, std::size_t max_bytes, BatchesDone done);
+  void read_directly(Offset from, std::size_t max_bytes, Awaited awaited, BatchesDone done);
   void answer_read(const AnswerFetch& action, const Puller& puller, Result<batch::Runs> read);
   void send_answer(const Puller& puller, const FetchAnswer& answer, batch::Runs batches);
   Puller* find_puller(NodeId node);

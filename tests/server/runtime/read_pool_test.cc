@@ -63,5 +63,39 @@ TEST_CASE("background reads leave threads and room in the queue to the others") 
   CHECK(finished.load() == accepted);
 }
 
+TEST_CASE("large reads leave a quarter of the threads to small ones") {
+  std::latch started(6), concurrent(2);
+  std::atomic<int> running = 0;
+  ReadPool pool(8, 100);
+  for (int i = 0; i < 20; ++i) {
+    REQUIRE(pool.submit_read(ReadPool::kMaxSmallReadBytes + 1, [&] {
+      if (++running <= 6) started.count_down();
+      concurrent.wait();
+    }));
+  }
+  started.wait();
+  for (int i = 0; i < 2; ++i)
+    CHECK(pool.submit_read(ReadPool::kMaxSmallReadBytes, [&] { concurrent.arrive_and_wait(); }));
+  pool.stop();
+  CHECK(running.load() == 20);
+}
+
+TEST_CASE("large and small reads take turns if no thread is free") {
+  std::latch started(1), released(1);
+  std::string order;
+  ReadPool pool(1, 100);
+  pool.submit([&] {
+    started.count_down();
+    released.wait();
+  });
+  started.wait();
+  for (int i = 0; i < 4; ++i)
+    pool.submit_read(ReadPool::kMaxSmallReadBytes + 1, [&] { order += 'L'; });
+  for (int i = 0; i < 3; ++i) pool.submit_read(1, [&] { order += 's'; });
+  released.count_down();
+  pool.stop();
+  CHECK(order == "sLsLsLL");
+}
+
 }  // namespace
 }  // namespace andyx::server

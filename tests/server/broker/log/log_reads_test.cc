@@ -210,12 +210,16 @@ struct ColdBacklog {
     return offset + run.batches.size();
   }
 
-  // Once both threads of the pool have met here, all earlier reads have ended.
+  // Once both threads of the pool have met in each of its queues, all earlier reads have ended.
   void await_reads() {
-    const auto meeting = std::make_shared<std::latch>(2);
-    for (int thread = 0; thread < 2; ++thread)
-      REQUIRE(harness.loop().node().read_pool->submit([meeting] { meeting->arrive_and_wait(); }));
-    meeting->wait();
+    ReadPool& pool = *harness.loop().node().read_pool;
+    for (const std::size_t bytes :
+         {ReadPool::kMaxSmallReadBytes, ReadPool::kMaxSmallReadBytes + 1}) {
+      const auto meeting = std::make_shared<std::latch>(2);
+      for (int thread = 0; thread < 2; ++thread)
+        REQUIRE(pool.submit_read(bytes, [meeting] { meeting->arrive_and_wait(); }));
+      meeting->wait();
+    }
     harness.run([] {});
   }
 
