@@ -191,7 +191,7 @@ func TestARecreatedTopicDoesNotSatisfyAnOldVersion(t *testing.T) {
 	watch := keys.Watch("k")
 	must(watch.Next(ctx))(t)
 	recreate("b")
-	if entry := must(watch.Next(ctx))(t); string(entry.Payload) != "b" || entry.Offset != 0 {
+	if entry := must(watch.Next(ctx))(t); string(entry.Payload) != "b" || entry.Offset == 0 {
 		t.Errorf("the watch returned %+v", entry)
 	}
 	_, err := watch.Next(within(t, 50*time.Millisecond))
@@ -202,7 +202,7 @@ func TestARecreatedTopicDoesNotSatisfyAnOldVersion(t *testing.T) {
 		}
 		return append(current.Payload, '!'), nil
 	}))(t)
-	if got := must(keys.Get(ctx, "k"))(t); string(got.Payload) != "c!" || got.Offset != 1 {
+	if got := must(keys.Get(ctx, "k"))(t); string(got.Payload) != "c!" || got.Offset <= 1 {
 		t.Errorf("the key is %+v", got)
 	}
 }

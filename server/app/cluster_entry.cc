@@ -59,6 +59,17 @@ Endpoint endpoint_of_spec(const NodeSpec& spec) {
   return {spec.node_id, spec.incarnation, spec.host, spec.port, spec.peer_port, spec.peer_life};
 }
 
+// `cluster_id` is zero if this node has no cluster yet.
+std::uint64_t registered_incarnation(const std::vector<Sighting>& sightings,
+                                     const Uuid& cluster_id) {
+  std::uint64_t highest = 0;
+  for (const Sighting& sighting : sightings) {
+    if (sighting.answer && (cluster_id.is_zero() || sighting.answer->card.cluster_id == cluster_id))
+      highest = std::max(highest, sighting.answer->recorded.incarnation);
+  }
+  return highest;
+}
+
 Result<Whereabouts> read_whereabouts(const Node& node, const NodeSpec& spec) {
   const auto membership = read_membership(*node.shard);
   if (!membership) return std::unexpected(membership.error());
@@ -147,6 +158,12 @@ std::vector<Sighting> ClusterEntry::probe(std::vector<Sighting> targets, bool pr
   return probe_now(link_options(node_), introductions_->card(), promise, std::move(targets));
 }
 
+std::uint64_t ClusterEntry::probe_registered_incarnation() {
+  return registered_incarnation(
+      probe(introductions_->with([](const Whereabouts& all) { return all.targets(true); })),
+      introductions_->card().cluster_id);
+}
+
 // A node that others cannot verify would still become a main, because its own connections work.
 Status ClusterEntry::check_address() const {
   const Config& config = node_.config;
@@ -200,8 +217,18 @@ Result<bool> ClusterEntry::check(const NodeSpec& spec) {
       if (auto unused = check_store_is_unused(config, cluster_id); !unused)
         verdict = {Verdict::Kind::kConflict, unused.error()};
     }
+    if (verdict.kind < Verdict::Kind::kConflict &&
+        registered_incarnation(sightings, cluster_id) > spec.incarnation) {
+      verdict = {
+          Verdict::Kind::kReject,
+          {.code = ErrorCode::kNodeConflict,
+           .message =
+               "the cluster has registered a later start of node " + std::to_string(config.node_id),
+           .specific_remedy = "If no other process has that node id, start the node again."}};
+    }
     if (verdict.kind < Verdict::Kind::kConflict) {
       introductions_->with([&](Whereabouts& all) { all.learn(sightings); });
+      found_controller_ = running;
       moves_with_cluster_ = moving() && !running;
       if (verdict.kind != Verdict::Kind::kOutdated) return false;
       const bool has_peers = std::ranges::any_of(sightings, [&](const Sighting& sighting) {

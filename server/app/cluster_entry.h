@@ -27,6 +27,10 @@ class ClusterEntry {
   // data directory is older than the node's last start, in which case it has been marked to catch
   // up.
   Result<bool> check(const NodeSpec& spec);
+  // Returns the highest incarnation of this node that the responding members have registered, or 0.
+  std::uint64_t probe_registered_incarnation();
+  // Returns whether check() has found a node of this cluster that has a controller.
+  bool found_controller() const { return found_controller_; }
   // True if the node has a new address and found no running cluster to take it in.
   bool moves_with_cluster() const { return moves_with_cluster_; }
   bool moving() const;  // see Whereabouts
@@ -59,6 +63,7 @@ class ClusterEntry {
   std::unique_ptr<Introductions> introductions_;
   std::unique_ptr<StartingDoor> door_;
   bool moves_with_cluster_ = false;
+  bool found_controller_ = false;
   std::string said_;  // the last reason for waiting that was logged
   std::uint64_t said_ns_ = 0;
 };

@@ -113,7 +113,7 @@ class ClusterRestore {
     for (const std::string& line : lines) output_.result(line);
     if (net::wall_time_us() < backup_.name.time_us)
       output_.result(
-          "warning: this machine's clock is behind the time of the backup, so the versions of keys can repeat. Correct the clock, and run andyx-server metadata copied-back before you start the node.");
+          "warning: this machine's clock is behind the time of the backup, so the versions of keys can repeat. Correct the clock before you start the node.");
     report_damage(*plan, *damage);
     output_.result(
         fmt::format("restored backup {} as node {} of the new cluster {}: {}",

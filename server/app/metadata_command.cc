@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "server/app/copied_back.h"
 #include "server/app/fork.h"
 #include "server/app/metadata_move.h"
 #include "server/app/metadata_recovery.h"
@@ -59,8 +58,6 @@ int run_metadata_command(int argc, const char* const* argv) {
       return told(rejoin_metadata(target));
     case MetadataArguments::Command::kFork:
       return told(fork_directory(target));
-    case MetadataArguments::Command::kCopiedBack:
-      return told(mark_copied_back(target));
     case MetadataArguments::Command::kFreeKeptLogs:
       return told(free_kept_logs(target));
     case MetadataArguments::Command::kCopy:

@@ -124,7 +124,7 @@ std::string counts_of(const Image& image) {
                 " (as of that version), ";
   return users + count_text(image.topics.size(), "topic") + ", " +
          count_text(image.subscription_count, "subscription") + " and " +
-         count_text(image.scopes.size() - (default_retention(image) ? 1 : 0), "scope") +
+         count_text(image.scopes.size() - (image.scopes.find(cluster_scope()) ? 1 : 0), "scope") +
          " (tenants, products and components)";
 }
 

@@ -11,10 +11,10 @@
 #include "server/api/problem_monitor.h"
 #include "server/app/backup_start.h"
 #include "server/app/clean_stop.h"
-#include "server/app/copied_back.h"
 #include "server/app/data_directory.h"
 #include "server/app/fork.h"
 #include "server/app/incomplete_wal.h"
+#include "server/app/join_check.h"
 #include "server/app/kept_logs.h"
 #include "server/app/leftover_logs.h"
 #include "server/app/metadata_recovery.h"
@@ -108,8 +108,10 @@ Result<std::unique_ptr<Server>> Server::start(Config config,
 }
 
 Result<std::unique_ptr<Server>> Server::start_once(Config config,
-                                                   std::shared_ptr<NodeStorage> storage) {
-  std::unique_ptr<Server> server(new Server(std::move(config), std::move(storage)));
+                                                   std::shared_ptr<NodeStorage> storage,
+                                                   std::uint64_t outdated_by) {
+  std::unique_ptr<Server> server(new Server(config, storage));
+  server->outdated_by_ = outdated_by;
   auto claimed = net::claim_address(server->node_.config.listen);
   if (!claimed) return of_setting("--listen", claimed.error());
   const net::Address address = claimed->address();
@@ -129,9 +131,19 @@ Result<std::unique_ptr<Server>> Server::start_once(Config config,
   ANDYX_TRY(open_remote_storage(server->node_, *server->storage_));
   if (auto opened = server->open_storage(); !opened) return std::unexpected(opened.error());
   ANDYX_TRY(check_upgrade_of_metadata(server->node_));
-  if (auto started = server->start_controller(); !started) return std::unexpected(started.error());
-  if (auto registered = server->registration_->register_node(); !registered)
-    return std::unexpected(registered.error());
+  ANDYX_TRY(check_join_list(server->node_));
+  Status registered = server->start_controller();
+  if (registered) registered = server->registration_->register_node();
+  if (!registered) {
+    const std::uint64_t later = server->find_later_incarnation(registered.error());
+    if (later == 0) return std::unexpected(registered.error());
+    log::warn(
+        "an earlier start of this node had a later time, so one of the clocks was wrong; starting "
+        "again with a higher incarnation",
+        {{"incarnation", server->node_.incarnation}, {"registered", later}});
+    server.reset();
+    return start_once(std::move(config), std::move(storage), later);
+  }
   ANDYX_TRY(start_backups(server->node_));
   if (auto started = server->start_loops(); !started) return std::unexpected(started.error());
   if (server->entry_->forming()) {
@@ -141,6 +153,17 @@ Result<std::unique_ptr<Server>> Server::start_once(Config config,
   }
   if (server->node_.backups) server->node_.backups->controller().start();
   return server;
+}
+
+// Returns the incarnation because of which the cluster has rejected this start, or 0. The next
+// attempt repeats all checks, so it displaces no process that a right clock would not displace.
+std::uint64_t Server::find_later_incarnation(const Error& rejection) {
+  if (rejection.code != ErrorCode::kNodeConflict || !entry_ || outdated_by_ != 0) return 0;
+  std::uint64_t registered = entry_->probe_registered_incarnation();
+  if (const auto self =
+          controller_ ? controller_->image()->find_node(node_.config.node_id) : nullptr)
+    registered = std::max(registered, self->incarnation);
+  return registered > node_.incarnation ? registered : 0;
 }
 
 Status Server::prepare_access() {
@@ -287,13 +310,11 @@ Status Server::open_storage() {
 Result<NodeSpec> Server::introduce_node() {
   const auto disk_id = disk_id_of(*node_.shard);
   if (!disk_id) return std::unexpected(disk_id.error());
-  const auto incarnation = next_incarnation(*node_.shard, net::wall_time_us());
+  const auto incarnation = next_incarnation(*node_.shard, net::wall_time_us(), outdated_by_);
   if (!incarnation) return std::unexpected(incarnation.error());
   node_.incarnation = *incarnation;
   auto starts = read_starts(*node_.shard);
   if (!starts) return std::unexpected(starts.error());
-  const auto copied_back_us = detect_copied_directory(*node_.shard, node_.config.data_dir);
-  ANDYX_TRY(copied_back_us);
   NodeSpec spec{.node_id = node_.config.node_id,
                 .disk_id = *disk_id,
                 .incarnation = node_.incarnation,
@@ -304,8 +325,7 @@ Result<NodeSpec> Server::introduce_node() {
                 .intact = ends_proved_,
                 .feature_level = kSupportedFeatureLevel,
                 .zone = node_.config.zone,
-                .starts = std::move(*starts),
-                .copied_back_us = *copied_back_us};
+                .starts = std::move(*starts)};
   std::vector<net::Address> listen{node_.address};
   if (tls_claim_) listen.push_back(tls_claim_->address());
   auto entry = ClusterEntry::begin(
@@ -314,6 +334,7 @@ Result<NodeSpec> Server::introduce_node() {
   entry_ = std::move(*entry);
   const auto outdated = entry_->check(spec);
   if (!outdated) return std::unexpected(outdated.error());
+  if (!entry_->found_controller()) spec.cold_start_us = net::wall_time_us();
   if (*outdated) spec.intact = ends_proved_ = false;
   // The record of the last start can be lost with the WAL, and a single node cannot rejoin.
   if (node_.config.accept_data_loss && node_.config.join.empty() &&
@@ -338,6 +359,7 @@ Status Server::start_controller() {
   parts_ = std::make_unique<ClusterParts>(
       node_, *control_loop_, entry_->moving() ? std::vector<net::Address>{} : known_addresses());
   options.peer = &parts_->controller_peer();
+  options.check_clock = [this] { return node_.clock.check_confirmed(); };
   auto metadata = open_metadata(options);
   if (!metadata) return std::unexpected(metadata.error());
   entry_->admit(options.node);
@@ -419,7 +441,9 @@ Result<std::unique_ptr<MetadataLog>> Server::open_metadata(ControllerOptions& op
 
 // Blocks until a node of the cluster has taken this one in.
 Result<Joined> Server::join(std::vector<net::Address> addresses, const NodeSpec& node) {
+  node_.introductions->with_voter_wait([](VoterWait& wait) { wait.set_joining(true); });
   auto joined = entry_->join(std::move(addresses), node);
+  node_.introductions->with_voter_wait([](VoterWait& wait) { wait.set_joining(false); });
   if (!joined) return std::unexpected(joined.error());
   known_ = joined->others;
   parts_->know(known_addresses());

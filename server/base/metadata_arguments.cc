@@ -82,11 +82,6 @@ std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const c
       "Make a copy of a data directory part of an independent cluster with a new id. Run this on "
       "each copy before you start it. It cannot be undone.");
   add_target(fork, arguments);
-  CLI::App& copied_back = *app.add_subcommand(
-      "copied-back",
-      "Tell a node that its data directory was restored from a copy or a snapshot, so that the "
-      "versions of keys and fencing tokens are not reused. Run this before you start the node.");
-  add_target(copied_back, arguments);
   CLI::App& free_logs = *app.add_subcommand(
       "free-kept-logs",
       "Delete the partition logs that were kept after a restore or recovery because the metadata "
@@ -141,14 +136,13 @@ std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const c
   } catch (const CLI::ParseError& error) {
     return std::unexpected(app.exit(error) == 0 ? 0 : 1);
   }
-  arguments.command = recover.parsed()       ? Kind::kForceRecover
-                      : rejoin.parsed()      ? Kind::kRejoin
-                      : fork.parsed()        ? Kind::kFork
-                      : copied_back.parsed() ? Kind::kCopiedBack
-                      : free_logs.parsed()   ? Kind::kFreeKeptLogs
-                      : copy.parsed()        ? Kind::kCopy
-                      : schema.parsed()      ? Kind::kSchema
-                                             : Kind::kRestore;
+  arguments.command = recover.parsed()     ? Kind::kForceRecover
+                      : rejoin.parsed()    ? Kind::kRejoin
+                      : fork.parsed()      ? Kind::kFork
+                      : free_logs.parsed() ? Kind::kFreeKeptLogs
+                      : copy.parsed()      ? Kind::kCopy
+                      : schema.parsed()    ? Kind::kSchema
+                                           : Kind::kRestore;
   return arguments;
 }
 

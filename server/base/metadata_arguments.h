@@ -17,7 +17,6 @@ struct MetadataArguments {
     kForceRecover,
     kRejoin,
     kFork,
-    kCopiedBack,
     kFreeKeptLogs,
     kCopy,
     kSchema

@@ -117,7 +117,7 @@ class Join {
     const auto join = protocol::CreateNodeJoin(
         builder, node.node_id, disk, node.incarnation, host, node.port, node.peer_port, node.roles,
         cluster, node.intact, node.peer_life, std::to_underlying(node.feature_level), zone, starts,
-        node.empty, node.new_peer, node.copied_back_us);
+        node.empty, node.new_peer, node.cold_start_us);
     return {static_cast<std::uint8_t>(protocol::Body::NodeJoin), join.Union()};
   }
 

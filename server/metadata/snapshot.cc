@@ -18,7 +18,9 @@
 namespace andyx::server {
 namespace {
 
-constexpr std::uint32_t kSnapshotVersion = 7;
+constexpr std::uint32_t kSnapshotVersion = 8;
+// Below feature level 6, an image has none of the state that version 8 adds.
+constexpr std::uint32_t kSnapshotVersionOf070 = 7;
 constexpr std::uint32_t kOldestSnapshotVersion = 4;
 
 using flatbuffers::FlatBufferBuilder;
@@ -544,8 +546,10 @@ SharedBytes encode_snapshot(const Image& image, SnapshotMargins margins) {
   const auto command_vector = out.CreateVectorOfStructs(commands);
   const auto scope_vector = out.CreateVector(scopes);
   const wire::Id128 cluster_id = to_wire(image.cluster_id);
+  const std::uint32_t version =
+      image.feature_level < FeatureLevel::kVersion080 ? kSnapshotVersionOf070 : kSnapshotVersion;
   out.Finish(wire::CreateImageSnapshot(
-      out, kSnapshotVersion, &cluster_id, image.position, image.chain_hash, image.next_topic_id,
+      out, version, &cluster_id, image.position, image.chain_hash, image.next_topic_id,
       image.next_partition_id, image.next_subscription_id, image.next_producer_id, node_vector,
       topic_vector, command_vector, image.hash(), scope_vector, image.balancing_paused, image.group,
       identity_vector, static_cast<std::uint32_t>(image.feature_level), relocation_vector,

@@ -38,7 +38,7 @@ Result<NodeSpec> spec_of(const Session& session, const protocol::NodeJoin& body)
                   .starts = std::move(starts),
                   .empty = body.empty(),
                   .new_peer = body.new_peer(),
-                  .copied_back_us = body.copied_back_us()};
+                  .cold_start_us = body.cold_start_us()};
 }
 
 void welcome(const Image& image, NodeId id, Reply reply) {
@@ -74,6 +74,8 @@ void handle(FromNode admitted, const protocol::NodeJoin& body, Reply reply) {
   auto spec = spec_of(admitted.session(), body);
   if (!spec) return reply.error(spec.error());
   const NodeId id = spec->node_id;
+  Introductions* const introductions = admitted.loop().node().introductions;
+  if (spec->new_peer && introductions != nullptr) introductions->note_lost_store(id);
   take_in(std::move(admitted), std::move(*spec),
           body.cluster_id() == nullptr ? "" : body.cluster_id()->str(),
           then<std::shared_ptr<const Image>>(

@@ -29,11 +29,17 @@ from compare_api import GO_MODULE, PUBLIC_PYTHON_MODULES, last_release  # noqa: 
 # Today's suites already run the released programs, and compile the examples of today's guide.
 LEFT_OUT = {"test_released.py", "released_test.go", "guide_test.go"}
 # The first compares internal code with the release's schemas. The second fails if the process pauses for a millisecond.
-# Today's suite has both.
-LEFT_OUT_CASES = ("test_the_generated_code_is_that_of_the_schemas", "test_times_of_messages_with_keys_may_differ")
-# These play a server or a client from before the last release, which today's programs do not support.
+# The third expects that a recreated topic reuses the versions of keys. Today's suite has all three.
+LEFT_OUT_CASES = (
+    "test_the_generated_code_is_that_of_the_schemas",
+    "test_times_of_messages_with_keys_may_differ",
+    "test_a_recreated_topic_does_not_satisfy_an_old_version",
+)
+# These play a server or a client from before the last release, which today's programs do not support, or expect that a
+# recreated topic reuses the versions of keys.
 OBSOLETE_GO_CASES = {
     "TestADeadLetterIsNotRepeatedToAnOlderServer",
+    "TestARecreatedTopicDoesNotSatisfyAnOldVersion",
     "TestARetryChecksTheAbilityOfItsNewConnection",
     "TestAnOlderServerNeverReceivesACondition",
     "TestAnOlderServerNeverReceivesOutputs",

@@ -156,9 +156,10 @@ def test_a_conditional_write_follows_rfc_9110(keys: Topic) -> None:
 def test_an_etag_of_a_deleted_topic_never_matches(keys: Topic) -> None:
     etag = keys("PUT", "keys/k", b"old").etag
     keys.node.http("DELETE", f"/api/v3/topics/{keys.name}")
-    assert keys.create()("PUT", "keys/k", b"new").json["offset"] == 0
+    offset = keys.create()("PUT", "keys/k", b"new").json["offset"]
+    assert offset > 0
     assert keys("GET", "keys/k", If_None_Match=etag).body == b"new"
-    assert keys("PUT", "keys/k", b"wrong", If_Match=etag).json["offset"] == 0
+    assert keys("PUT", "keys/k", b"wrong", If_Match=etag).json["offset"] == offset
     assert keys.payloads() == ["new"]
 
 

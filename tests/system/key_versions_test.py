@@ -6,8 +6,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from confluent_kafka import Consumer, TopicPartition
 
-from support.backups import Store, back_up, read, restore, run_server
+from support.backups import Store, back_up, read, restore
 from support.key_commands import INDEXED, get
 from support.nodes import Cluster, Node
 from support.waiting import wait_for
@@ -51,7 +52,7 @@ def test_tokens_rise_with_each_restore_of_the_same_backup(start_node: StartNode,
         restore(node, *store.options, "--take-over", "--backup", backup)
         token = check_takeover(node, token)
     node.restart()
-    assert put(node, "new") == token + 1
+    assert put(node, "new") > token
     assert read(node, "locks") == node.cli("consume", "locks", "-s", "s", "--from", "earliest", "-n", "6").split() == ["kept", *["new"] * 5]
     assert node.partitions("plain")[0]["committed_offset"] == 1
 
@@ -113,28 +114,82 @@ def test_tokens_rise_in_a_restored_topic(start_node: StartNode, tmp_path: Path) 
     assert (get(node, "locks", "other"), read(node, "locks")) == ("kept", ["kept", *["new"] * 4])
 
 
-@pytest.mark.parametrize("kind", ["files", "snapshot"])
-def test_tokens_rise_after_a_directory_is_copied_back(start_node: StartNode, tmp_path: Path, kind: str) -> None:
-    node, copy = start_node(), tmp_path / "copy"
+def snapshot(*nodes: Node) -> Callable[[], None]:
+    """Returns a function that kills the nodes, and returns their volumes to this moment."""
+    for node in nodes:
+        node.kill()
+        shutil.copytree(node.data, node.directory / "snapshot", ignore=shutil.ignore_patterns("*.sock", "reserve"))
+
+    def put_back() -> None:
+        for node in nodes:
+            node.kill()
+        for node in nodes:
+            shutil.rmtree(node.data)
+            shutil.copytree(node.directory / "snapshot", node.data)
+
+    return put_back
+
+
+def test_tokens_rise_after_a_snapshot_that_predates_the_topic(start_node: StartNode) -> None:
+    node = start_node()
+    put_back, token = snapshot(node), 0
+    for _ in range(2):
+        put_back()
+        node.start()
+        create_locks(node)
+        token = check_takeover(node, token)
+
+
+def test_tokens_rise_in_a_recreated_topic_and_after_the_return_of_the_deleted_one(start_node: StartNode, tmp_path: Path) -> None:
+    store = Store(tmp_path)
+    node = start_node(*store.options)
     create_locks(node)
-    node.stop()
-    shutil.copytree(node.data, copy, ignore=shutil.ignore_patterns("*.sock", "reserve"))
-    node.start()
-    former = renew(node, "old", put(node, "old"))
-    assert former == 4
-    assert run_server("metadata", "copied-back", "--data-dir", node.data).returncode == 3
-    node.stop()
-    if kind == "snapshot":  # Its files keep their creation times, so the node cannot detect it.
-        (node.data / "LOCK").replace(copy / "LOCK")
-    shutil.rmtree(node.data)
-    copy.rename(node.data)
-    if kind == "snapshot":
-        marked = run_server("metadata", "copied-back", "--data-dir", node.data)
-        assert marked.returncode == 0, marked.stderr
-    node.start()
-    token = check_takeover(node, former)
+    backup = back_up(node)
+    token = renew(node, "old", put(node, "old"))
+    node.cli("topic", "delete", "locks", "--yes")
+    create_locks(node)
+    token = check_takeover(node, token)
+    node.create_topic("unrelated", 1, *INDEXED)
+    assert node.cli_json("key", "put", "unrelated", "k", "v")["offset"] == 0
+    restore(node, *store.options, "--take-over", "--backup", backup)
+    check_takeover(node, token)
+
+
+def test_all_readers_pass_the_skipped_offsets(start_node: StartNode) -> None:
+    node = start_node()
+    node.create_topic("locks", 1, *INDEXED, "--retention", "1h")
+    first = put(node, "old")
     node.restart()
-    assert put(node, "new") == token + 1
+    token = put(node, "new")
+    assert token > 2**32
+    node.restart()
+    assert node.cli("key", "history", "locks", "billing", "--format", "%o ").split() == [str(first), str(token)]
+    assert node.cli("consume", "locks", "-s", "s", "--from", "earliest", "-n", "2").split() == ["old", "new"]
+    for path in "messages", "keys/billing?history=0":
+        assert [each["offset"] for each in node.http("GET", f"/api/v3/topics/locks/{path}")["messages"]] == [first, token]
+    consumer = Consumer({"bootstrap.servers": node.kafka, "group.id": "unused", "enable.auto.commit": False})
+    consumer.assign([TopicPartition("locks", 0, 0)])
+    offsets = [wait_for(lambda: consumer.consume(1, 0.1), "a message")[0].offset() for _ in range(2)]
+    consumer.close()
+    assert offsets == [first, token]
+
+
+@pytest.mark.failover
+def test_tokens_rise_after_snapshots_of_all_nodes_but_skip_nothing_in_a_rolling_restart(cluster: Cluster) -> None:
+    create_locks(cluster[1])
+    token = put(cluster[1], "old")
+    for node in cluster:
+        node.stop()
+        node.start()
+        wait_for(lambda: len(cluster[1].partitions("locks")[0]["in_sync"]) == 3, "the restarted replica")
+    assert put(cluster[1], "old") == token + 1
+    cluster[1].cli("key", "delete", "locks", "billing")
+    put_back = snapshot(*cluster)
+    cluster.start()
+    token = renew(cluster[1], "old", put(cluster[1], "old"))
+    put_back()
+    cluster.start()
+    assert put(cluster[1], "new", "--if-absent") > token
 
 
 @pytest.mark.failover

@@ -59,10 +59,8 @@ class OneServer:
         self._node.start()
 
     def roll_back(self) -> None:
-        """Discards everything since save_data, as the snapshot of a volume would, so that offsets are reused."""
+        """Discards everything since save_data, as the snapshot of a volume would."""
         self._node.kill()
-        # A server recognizes a copy of its files by a new LOCK file, and then skips offsets.
-        (self._node.data / "LOCK").replace(self._directory / "saved/LOCK")
         shutil.rmtree(self._node.data)
         (self._directory / "saved").rename(self._node.data)
         self._node.start()

@@ -218,9 +218,9 @@ async def test_a_recreated_topic_does_not_satisfy_an_old_version(
         assert (await anext(watch)).value == b"a"
         await recreate(b"b")
         entry = await anext(watch)
-        assert (entry.offset, entry.value) == (0, b"b")
+        assert (entry.offset > 0, entry.value) == (True, b"b")
         assert await watch.next(50) is None
-        assert (await keys.update("k", change)).offset == 1
+        assert (await keys.update("k", change)).offset > entry.offset + 1
         assert (await keys.get("k")).value == b"c!"
 
 

@@ -160,7 +160,7 @@ void PartitionKeys::produce(AppendRequest request, MemoryCharge memory, AppendDo
   write->request = std::move(request);
   write->request_memory = std::move(memory);
   write->done = std::move(done);
-  if (held_writes_.empty() && !indexer_.holds_back_producers()) return start_write(write);
+  if (held_writes_.empty() && !holds_writes()) return start_write(write);
   held_writes_.push_back(write);
   indexer_.work();
   start_ticking();
@@ -203,8 +203,13 @@ void PartitionKeys::append(Write& write) {
   listed_keys_ = {};
 }
 
+// Writes wait for room in the tail, and for a long skip of versions.
+bool PartitionKeys::holds_writes() {
+  return indexer_.holds_back_producers() || partition_.produce_queue().continue_skip();
+}
+
 void PartitionKeys::release_writes() {
-  while (!held_writes_.empty() && !indexer_.holds_back_producers()) {
+  while (!held_writes_.empty() && !holds_writes()) {
     const std::shared_ptr<KeyLookup> write = std::move(held_writes_.front());
     held_writes_.pop_front();
     start_write(write);

@@ -62,6 +62,7 @@ class PartitionKeys {
   std::uint64_t misplaced_messages() const;
   void start_write(const std::shared_ptr<KeyLookup>& write);
   void append(Write& write);
+  bool holds_writes();
   void release_writes();
   void wake_watchers(bool all);
   void tick();
@@ -73,7 +74,7 @@ class PartitionKeys {
   std::shared_ptr<MisplacedKeys>
       misplaced_;  // null unless the topic has an index and several partitions
   // Each of these belongs to an admitted request.
-  std::deque<std::shared_ptr<KeyLookup>> held_writes_;  // They wait for room in the tail.
+  std::deque<std::shared_ptr<KeyLookup>> held_writes_;  // See holds_writes().
   std::unordered_multimap<std::uint64_t, std::shared_ptr<KeyLookup>> watchers_;  // by hash
   std::vector<std::shared_ptr<KeyLookup>> woken_;
   std::vector<std::pair<std::shared_ptr<KeyLookup>, std::uint64_t>>

@@ -32,7 +32,9 @@ Result<DedupWindow> recover_dedup(storage::StorageShard& shard, storage::LogId l
     from = std::max(from, *begin);
   }
   // The rows are written with every snapshot of the producers, which bounds the log after them.
-  if (covered == 0 && end - std::min(from, end) > limits::kMaxDedupRebuildMessages)
+  // A small log has that many offsets only if it has skipped some.
+  if (covered == 0 && end - std::min(from, end) > limits::kMaxDedupRebuildMessages &&
+      state->bytes > limits::kMaxDedupRebuildMessages * sizeof(std::uint64_t))
     from = end - limits::kMaxDedupRebuildMessages;
   const auto record = [&](const SharedBytes& bytes, const batch::Header& header) {
     window.record(message_ids(bytes.span(), header), header.base_offset, header.append_time_us);

@@ -48,9 +48,9 @@ class ProduceQueue {
 
   VersionSkip& version_skip() { return version_skip_; }
   // Moves the end of the log to where the next batch will begin.
-  Status skip_lost_versions() {
-    return version_skip_.is_required() ? version_skip_.append_gaps(partition_, core_) : Status{};
-  }
+  Status skip_lost_versions() { return version_skip_.append_gaps(partition_, core_); }
+  // Continues a long skip, and returns whether new batches should wait for it.
+  bool continue_skip() { return version_skip_.append_step(partition_, core_); }
 
   void committed();
   // What came of the batch with this token: the log's core says it, where there are other copies.

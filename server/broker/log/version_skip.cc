@@ -1,58 +1,104 @@
 #include "server/broker/log/version_skip.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 #include "protocol/base/try.h"
-#include "protocol/text/numbers.h"
 #include "server/base/log.h"
 #include "server/broker/log/partition_log.h"
 #include "server/core/batch/gaps_and_markers.h"
 
 namespace andyx::server {
+namespace {
 
-Result<TimeUs> read_copied_back_us(const storage::StorageShard& shard) {
-  const auto row = shard.get(storage::Table::kMeta, kCopiedBackKey);
-  ANDYX_TRY(row);
-  return leading_number<TimeUs>(row->value_or(""));
+constexpr auto kGapAcks = protocol::Acks::quorum;
+constexpr Offset kSkipStepOffsets = Offset{1'024} * batch::kMaxGapOffsets;
+
+// Both the plan and the gaps depend on the clock.
+Status check_clock_for_gaps(const PartitionLog& partition) {
+  return partition.loop().node().clock.check_append(partition.replication().replicas.size());
 }
 
-void VersionSkip::plan(const Topic& topic, const PartitionCore& core) {
-  if (std::exchange(planned_epoch_, core.epoch()) != core.epoch()) end_ = 0;
-  planned_until_us_ = until_us_;
-  // A clock that was far ahead must not cost millions of gaps.
-  end_time_us_ = std::min(until_us_, net::wall_time_us() + limits::kMaxClockErrorUs);
-  us_per_offset_ = us_per_skipped_offset(topic);
-  const LostPeriod lost{lost_period_of(topic).since_us, end_time_us_, us_per_offset_};
-  end_ = lost.next_offset(std::max(end_, core.end_offset()), core.last_append_time_us());
+}  // namespace
+
+void VersionSkip::require(TimeUs until_us) {
+  required_until_us_ = std::max(required_until_us_, until_us);
+  checked_position_ = 0;
+}
+
+Offset VersionSkip::missing_offsets(const PartitionLog& partition) {
+  const Topic& topic = partition.topic();
+  // A mirror chooses the offsets.
+  if (!topic.effective.key_index || (topic.effective.read_only && partition.is_mirrored()))
+    return 0;
+  const PartitionCore& core = partition.core();
+  const Image& image = partition.loop().image();
+  if (std::exchange(planned_epoch_, core.epoch()) != core.epoch()) {
+    planned_ = {};
+    checked_position_ = end_ = step_end_ = 0;
+  }
+  if (std::exchange(checked_position_, image.position) != image.position) {
+    LostPeriod lost = lost_period_of(image, topic);
+    lost.until_us = std::max(lost.until_us, required_until_us_);
+    if (lost.until_us > planned_.until_us || lost.since_us < planned_.since_us) {
+      planned_ = lost;
+      end_ = std::max(end_, lost.next_offset(core.end_offset(), core.last_append_time_us(),
+                                             net::wall_time_us()));
+    }
+  }
+  return end_ - std::min(end_, core.end_offset());
 }
 
 Status VersionSkip::append_gaps(PartitionLog& partition, PartitionCore& core) {
-  constexpr auto kAcks = protocol::Acks::quorum;
-  const EffectiveSettings& settings = partition.topic().effective;
-  // A mirror chooses the offsets.
-  if (!settings.key_index || (settings.read_only && partition.is_mirrored())) return {};
-  if (planned_epoch_ != core.epoch() || planned_until_us_ != until_us_)
-    plan(partition.topic(), core);
-  const Offset first = core.end_offset();
-  if (first >= end_ || !partition.messages().may_append(kAcks)) return {};
-  while (core.end_offset() < end_) {
-    const Offset from = core.end_offset(), to = std::min(end_, from + batch::kMaxGapOffsets);
+  if (!partition.topic().effective.key_index || !partition.messages().may_append(kGapAcks))
+    return {};
+  ANDYX_TRY(check_clock_for_gaps(partition));
+  if (missing_offsets(partition) == 0) return {};
+  // Until then, the internal log cannot record the gaps, and they would count as messages.
+  if (!partition.serving()) return std::unexpected(partition.not_main());
+  return append_gaps_to(end_, partition, core);
+}
+
+bool VersionSkip::append_step(PartitionLog& partition, PartitionCore& core) {
+  if (!partition.serving() || !check_clock_for_gaps(partition) ||
+      missing_offsets(partition) <= kSkipStepOffsets)
+    return false;
+  // If nothing can be stored or committed, producers must get their error.
+  if (partition.topic().effective.read_only || core.end_offset() < step_end_ ||
+      !partition.messages().may_append(kGapAcks) || partition.loop().draining() ||
+      !partition.check_not_isolated())
+    return false;
+  if (core.committed_offset() >= step_end_) {
+    step_end_ = core.end_offset() + kSkipStepOffsets;
+    static_cast<void>(append_gaps_to(step_end_, partition, core));  // The next call notices that.
+  }
+  return true;
+}
+
+// A gap has the present time. Otherwise, retention could delete it before a Kafka consumer has
+// passed it, which would reset that consumer. But a main of version 0.7.0 completes an interrupted
+// skip only if each gap has the time that corresponds to its end.
+Status VersionSkip::append_gaps_to(Offset end, PartitionLog& partition, PartitionCore& core) {
+  const bool has_present_time = partition.loop().image().feature_level >= FeatureLevel::kVersion080;
+  const TimeUs now_us = partition.read_clock();
+  while (core.end_offset() < end) {
+    const Offset from = core.end_offset(), to = std::min(end, from + batch::kMaxGapOffsets);
     SharedBytes gap = batch::make_gap(from, to, 0, 0);
     const batch::Header header = *batch::read_header(gap.span());
-    ANDYX_TRY(partition.messages().may_append(kAcks));
-    const auto produced =
-        core.produce(header, 0, end_time_us_ - static_cast<TimeUs>(end_ - to) * us_per_offset_);
+    ANDYX_TRY(partition.messages().may_append(kGapAcks));
+    const TimeUs corresponding_us = std::min(planned_.until_us, now_us) -
+                                    (static_cast<TimeUs>(end_ - to) * planned_.us_per_offset);
+    const auto produced = core.produce(header, 0, has_present_time ? now_us : corresponding_us);
     ANDYX_TRY(produced);
-    partition.append(*produced, header, std::move(gap), kAcks, 0, Awaited::kYes);
+    partition.append(*produced, header, std::move(gap), kGapAcks, 0, Awaited::kYes);
     if (core.end_offset() != to)
       return fail(ErrorCode::kDiskFull, partition.describe() + ": storage rejected a write");
     partition.reader().skipped().add(from, to);
   }
   partition.prove_by_record([](const Status&) {});  // If it fails, the next record has the gaps.
-  log::info("skipped the offsets that lost messages may have had as versions of keys",
-            {{"partition", partition.describe()}, {"from", first}, {"to", end_}});
+  if (end == end_)
+    log::info("skipped the offsets that lost messages may have had as versions of keys",
+              {{"partition", partition.describe()}, {"to", end}});
   return {};
 }
 

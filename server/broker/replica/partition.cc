@@ -146,12 +146,11 @@ Result<std::shared_ptr<Partition>> Partition::open(LoopReplicas& owner, LoopSubs
       if (index && index->head.seed != 0) partition->keys();
     }
   }
-  // The metadata learns of a copy only if there is a controller.
-  if (topic->effective.key_index) {
-    const auto copied_back_us = read_copied_back_us(shard);
-    ANDYX_TRY(copied_back_us);
-    partition->produce_queue_.version_skip().require(*copied_back_us);
-  }
+  // No other replica can prove that this one is current, and there may be no controller to note
+  // that.
+  if (alone && topic->effective.key_index &&
+      !shared.logs.replication.disk_trust.opens_confirmed(record.partition_id))
+    partition->produce_queue_.version_skip().require(net::wall_time_us());
   partition->apply_topic(topic);
   if (!shared.logs.replication.disk_trust.opens_confirmed(record.partition_id)) {
     partition->log_.distrust();
@@ -175,8 +174,6 @@ void Partition::apply_topic(const std::shared_ptr<const Topic>& topic) {
   retention_.set_policy(topic->effective.retention);
   if (compaction_.apply_settings() || retention_.active() || joining_replica() != 0) watch();
   if (keys_ || topic->effective.key_index) keys().settings_changed();
-  if (topic->effective.key_index)
-    produce_queue_.version_skip().require(lost_period_of(*topic).until_us);
   if (serving_ && is_mirrored()) note_end_of_copy(*this);
 }
 

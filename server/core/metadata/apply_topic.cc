@@ -8,6 +8,7 @@
 #include "server/core/metadata/backup_records.h"
 #include "server/core/metadata/deleted_topics.h"
 #include "server/core/metadata/effective.h"
+#include "server/core/metadata/key_versions.h"
 #include "server/core/metadata/placement.h"
 #include "server/core/metadata/problem_mutes.h"
 #include "server/core/metadata/protection.h"
@@ -202,7 +203,9 @@ void set_effective(const Image& image, Topic& topic, const EffectiveSettings& ef
   // Other settings must leave the partitions unchanged, as they do on older nodes.
   const bool min_in_sync_changes = effective.min_in_sync != topic.effective.min_in_sync;
   if (topic.effective.tiering.enabled && !effective.tiering.enabled) note_remote_messages(topic);
+  const bool had_index = topic.effective.key_index;
   topic.effective = effective;
+  if (!had_index) note_new_index(image, topic);
   if (min_in_sync_changes) change_min_in_sync(image, topic, Raise::kImmediately);
 }
 
@@ -239,6 +242,7 @@ Outcome CreateTopicCommand::apply(Image& image, TimeUs time_us) const {
   topic.async = async;
   topic.default_factor = default_factor && follows_rule(image, ReplayRule::kDefaultFactorGrows);
   topic.effective = effective_settings(image, topic);
+  note_new_index(image, topic);
   add_partitions(image, topic, partitions, replication_factor, placement);
   const TopicId id = topic.id;
   put_topic(image, std::move(topic));

@@ -1,10 +1,9 @@
 // Keeps the versions of keys unique. A version is the offset of a message, so a partition of an
-// indexed topic that continues from an older state skips the offsets that the lost messages can
+// indexed topic that may continue from an older state skips the offsets that the lost messages can
 // have had, assuming at most one for each microsecond. The metadata records only the time of that
-// event, as a setting that no client can set or list. Pure; any thread.
+// event, for a topic or for the cluster, as a setting that no client can set or list. Pure; any
+// thread.
 #pragma once
-
-#include <algorithm>
 
 #include "server/core/metadata/image.h"
 
@@ -17,28 +16,24 @@ struct LostPeriod {
 
   // Returns where a log continues. The result is at least the length of the whole period, so it
   // also exceeds the offsets that followed an earlier recovery from any other state.
-  Offset next_offset(Offset end, TimeUs last_append_time_us) const {
-    const TimeUs lost_us = until_us - std::max(since_us, last_append_time_us);
-    if (lost_us <= 0) return end;
-    const auto offsets_in = [this](TimeUs us) {
-      return static_cast<Offset>((us - 1) / us_per_offset + 1);
-    };
-    return std::max(end + offsets_in(lost_us), offsets_in(until_us - since_us));
-  }
+  // `last_append_time_us` is 0 if the log does not know it.
+  Offset next_offset(Offset end, TimeUs last_append_time_us, TimeUs now_us) const;
 };
 
-// Gaps count towards a size limit, so a topic with a small one skips more slowly. The gaps of a
-// year then take about a hundredth of the limit.
-TimeUs us_per_skipped_offset(const Topic& topic);
+// Returns a period that ends at 0 if the topic has no offsets to skip.
+LostPeriod lost_period_of(const Image& image, const Topic& topic);
 
-// Returns a period that ends at 0 if the topic has never continued from an older state.
-LostPeriod lost_period_of(const Topic& topic);
+// Records that the whole cluster may have continued from an older state, because a node has found
+// no controller at its start. This also applies to all later indexes.
+void note_cold_start(Image& image, TimeUs until_us);
 
 // These have no effect on a topic without a key index.
 void note_older_state(Topic& topic, TimeUs until_us);
 void note_older_state(Image& image, TopicId topic, TimeUs until_us);
 // Does the same for a new topic that begins with the messages of another one.
 void note_restored_state(const Image& image, Topic& topic);
+// Does the same if a deleted topic may have had this name. Call it when the topic gets its index.
+void note_new_index(const Image& image, Topic& topic);
 
 // Version 0.5.0 indexes redriven messages, and its compaction can leave no other message of their
 // keys. Returns the append time up to which they remain indexed.

@@ -31,6 +31,7 @@ struct CreateIdentityCommand;
 struct CreateSubscriptionCommand;
 struct CreateTopicCommand;
 struct Identity;
+struct NodeLostCommand;
 struct RegisterNodeCommand;
 struct SubscriptionAlteration;
 struct SubscriptionProposal;
@@ -46,6 +47,8 @@ template <typename T>
 inline constexpr std::size_t kFirstOmittable = std::numeric_limits<std::size_t>::max();
 template <>
 inline constexpr std::size_t kFirstOmittable<RegisterNodeCommand> = 9;
+template <>
+inline constexpr std::size_t kFirstOmittable<NodeLostCommand> = 3;
 template <>
 inline constexpr std::size_t kFirstOmittable<CreateIdentityCommand> = 15;
 template <>

@@ -44,7 +44,6 @@ TEST_CASE("a recovery changes the directory that its argument specifies") {
                                                  {"force-recover"},
                                                  {"rejoin"},
                                                  {"fork"},
-                                                 {"copied-back"},
                                                  {"free-kept-logs"},
                                                  {"copy", "--from", "raft", "--to", "redis://a"}}) {
     INFO(std::string(command.front()));

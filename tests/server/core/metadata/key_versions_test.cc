@@ -2,10 +2,13 @@
 
 #include <doctest/doctest.h>
 
+#include "protocol/base/limits.h"
 #include "tests/server/core/metadata/metadata_commands.h"
 
 namespace andyx::server::test {
 namespace {
+
+constexpr TimeUs k2026Us = 1'767'225'600'000'000;
 
 // The indexed topic `locks` on the nodes 1 and 2, and the indexed topic `single` on node 1.
 struct IndexedTopics {
@@ -29,7 +32,13 @@ struct IndexedTopics {
   const Topic& topic(const char* name) const {
     return *history.image().find_topic(topic_name(name));
   }
-  TimeUs lost_until_us(const char* name) const { return lost_period_of(topic(name)).until_us; }
+  LostPeriod lost(const char* name) const { return lost_period_of(history.image(), topic(name)); }
+  TimeUs lost_until_us(const char* name) const { return lost(name).until_us; }
+  void start_without_controller(NodeId node, TimeUs time_us) {
+    RegisterNodeCommand start = start_of(node, 2);
+    start.cold_start_us = time_us;
+    REQUIRE(history.apply(start).status);
+  }
   void force_outdated_replica() {
     REQUIRE(history.apply(NodeLostCommand{2, 1}).status);
     REQUIRE(history.apply(NodeLostCommand{1, 1}).status);
@@ -38,7 +47,7 @@ struct IndexedTopics {
   }
 };
 
-TEST_CASE("a failover or a restart skips no versions") {
+TEST_CASE("a failover or a restart skips no versions at feature level 5") {
   IndexedTopics cluster;
   REQUIRE(cluster.history.apply(ElectMainCommand{cluster.topic("locks").id, 0, 2, 0, true}).status);
   REQUIRE(cluster.history.apply(NodeLostCommand{2, 1}).status);
@@ -66,20 +75,75 @@ TEST_CASE("a disk that lacks messages skips versions only where it has the only 
   CHECK(cluster.lost_until_us("single") > 0);
 }
 
-TEST_CASE("a directory that was copied back skips versions up to the time of the copy") {
+TEST_CASE("a restart skips versions only where no running replica proves the log") {
+  IndexedTopics cluster(FeatureLevel::kVersion080);
+  REQUIRE(cluster.history.apply(IndexedTopics::start_of(1, 2)).status);
+  CHECK(cluster.lost_until_us("locks") == 0);
+  CHECK(cluster.lost_until_us("single") > 0);
+  REQUIRE(cluster.history.apply(NodeLostCommand{1, 2}).status);
+  REQUIRE(cluster.history.apply(IndexedTopics::start_of(2, 2)).status);
+  CHECK(cluster.lost_until_us("locks") > 0);
+}
+
+TEST_CASE("a start without a controller affects only the node's topics at feature level 5") {
   IndexedTopics cluster;
-  RegisterNodeCommand start = IndexedTopics::start_of(2, 2);
-  start.copied_back_us = 1'000'000;
-  REQUIRE(cluster.history.apply(start).status);
+  cluster.start_without_controller(2, 1'000'000);
   CHECK(cluster.lost_until_us("locks") == 1'000'000);
   CHECK(cluster.lost_until_us("single") == 0);
 }
 
+TEST_CASE("a start without a controller affects all present and later indexes") {
+  IndexedTopics cluster(FeatureLevel::kVersion080);
+  const TimeUs right_us = k2026Us + 5'000'000;
+  cluster.start_without_controller(2, right_us);
+  cluster.start_without_controller(1, 1);  // Its clock is behind, as is the controller's.
+  REQUIRE(cluster.history.create_topic("later").status);
+  for (const char* name : {"locks", "single", "later"}) {
+    CAPTURE(name);
+    CHECK(cluster.lost(name).next_offset(0, 0, right_us) == 5'000'000);
+    CHECK(cluster.lost(name).next_offset(7, right_us + 1, right_us + 2) == 5'000'000);
+  }
+}
+
+TEST_CASE("only an index with the name of a deleted topic starts high, from feature level 6") {
+  for (const FeatureLevel level : {FeatureLevel::kVersion070, FeatureLevel::kVersion080}) {
+    for (const bool is_indexed_later : {false, true}) {
+      IndexedTopics cluster(level);
+      History& history = cluster.history;
+      REQUIRE(history.apply(DeleteTopicCommand{cluster.topic("locks").id}).status);
+      if (is_indexed_later)
+        REQUIRE(history.apply(SetSettingsCommand{"default", {{"key-index", "false"}}}).status);
+      for (const char* name : {"locks", "other"}) REQUIRE(history.create_topic(name).status);
+      REQUIRE(history.apply(SetSettingsCommand{"default", {{"key-index", "true"}}}).status);
+      const bool skips = level == FeatureLevel::kVersion080;
+      CHECK(cluster.lost_until_us("locks") == (skips ? cluster.topic("locks").created_us : 0));
+      CHECK((cluster.lost("locks").since_us == k2026Us) == skips);
+      CHECK(cluster.lost_until_us("other") == 0);
+      CHECK(cluster.lost_until_us("single") == 0);
+    }
+  }
+}
+
 TEST_CASE("a later recovery from any state passes the offsets of an earlier one") {
-  CHECK(LostPeriod{1'000, 8'000}.next_offset(10, 2'000) == 7'000);
-  CHECK(LostPeriod{1'000, 9'000}.next_offset(20, 7'500) == 8'000);
-  CHECK(LostPeriod{1'000, 9'000}.next_offset(50'000, 7'500) == 51'500);
-  CHECK(LostPeriod{1'000, 9'000}.next_offset(20, 9'500) == 20);
+  CHECK(LostPeriod{1'000, 8'000}.next_offset(10, 2'000, 10'000) == 7'000);
+  CHECK(LostPeriod{1'000, 9'000}.next_offset(20, 7'500, 10'000) == 8'000);
+  CHECK(LostPeriod{1'000, 9'000}.next_offset(50'000, 7'500, 10'000) == 51'500);
+}
+
+TEST_CASE("a new main completes an interrupted skip, but repeats no complete one") {
+  constexpr LostPeriod kLost{1'000, 9'000};
+  CHECK(kLost.next_offset(20, 9'500, 10'000) == 8'000);
+  CHECK(kLost.next_offset(8'005, 9'500, 10'000) == 8'005);
+  CHECK(kLost.next_offset(8'005, 0, 10'000) == 8'005);  // Retention has emptied the log.
+}
+
+TEST_CASE("a clock that was far ahead keeps the offsets near the time") {
+  constexpr LostPeriod kLost{0, 1'000 * limits::kMaxClockErrorUs};
+  Offset end = 0;
+  for (TimeUs now_us = 1'000; now_us < 5'000; now_us += 1'000) {
+    end = kLost.next_offset(end, now_us - 1'000, now_us);
+    CHECK(end == static_cast<Offset>(now_us + limits::kMaxClockErrorUs));
+  }
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
 #include "tests/sim/cluster/combined/versions.h"
-#include <algorithm>
 
 namespace andyx::simulation::combined {
 namespace {
@@ -26,13 +25,7 @@ void Versions::recreate(client::Client& client) {
 
 void Versions::check_restored(client::Client& client) {
   // The backup can be from the middle of recreate().
-  if (!client.keys(kVersionsTopic).get("key")) return;
-  write(client);
-  const auto has_offset = [offset = last_written_.first](const auto& each) {
-    return each.first.first == offset;
-  };
-  if (std::ranges::count_if(values_, has_offset) > 1)
-    violation("version-reused", "offset {} has another value after a restore", last_written_.first);
+  if (client.keys(kVersionsTopic).get("key")) write(client);
 }
 
 Versions::Version Versions::read(client::Keys& keys) {
@@ -49,13 +42,15 @@ void Versions::write(client::Client& client) {
   client::Keys keys = client.keys(kVersionsTopic);
   if (const auto written = keys.put("key", std::to_string(++writes_)); !written)
     violation("call-failed", "put: {}", written.error().message);
-  const Version current = last_written_ = read(keys);
+  const Version current = read(keys);
   for (const auto& [version, value] : values_) {
-    if (version.first != current.first || version == current) continue;
+    if (version == current) continue;
+    if (version.first == current.first)
+      violation("version-reused", "offset {} has already had the value {}", version.first, value);
     const client::KeyWrite stale{{.key = "key", .payload = "stale"}, version.first};
     const auto written = keys.write({&stale, 1}, {.if_history = version.second});
     if (written || written.error().code != ErrorCode::kConditionFailed)
-      violation("version-reused", "the version of the lost value {} is not rejected", value);
+      violation("version-reused", "the version of the earlier value {} is not rejected", value);
     count("checked.stale-versions");
   }
 }

@@ -1,5 +1,5 @@
-// Checks that a version of a key never matches in another history. The key has its own topic,
-// so that all histories use the same offsets. Call it while the cluster is healthy.
+// Checks that a version of a key is never given out again. The key has its own topic, so that all
+// histories would otherwise use the same offsets. Call it while the cluster is healthy.
 #pragma once
 
 #include <map>
@@ -25,7 +25,6 @@ class Versions {
 
   std::map<Version, std::string> values_;
   std::uint64_t writes_ = 0;
-  Version last_written_;
 };
 
 }  // namespace andyx::simulation::combined
