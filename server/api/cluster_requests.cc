@@ -3,6 +3,7 @@
 #include <limits>
 #include <utility>
 
+#include "server/base/join_list.h"
 #include "server/broker/assembly/broker_loop.h"
 #include "server/broker/calls/over_mains.h"
 #include "server/broker/loop/across_loops.h"
@@ -61,6 +62,13 @@ void take_in(FromNode admitted, NodeSpec node, const std::string& cluster_id,
     return done(std::unexpected(checked.error()));
   if (auto held = admitted.loop().node().hold.reason(); held && !held->retriable())
     return done(fail(ErrorCode::kUnreachable, held->message));
+  // The joining node keeps retrying after this error, so the nodes can be started in any order.
+  if (const Config& config = admitted.loop().node().config; must_stay_alone(config)) {
+    return done(fail(ErrorCode::kUnreachable,
+                     "node " + std::to_string(config.node_id) +
+                         " accepts no other member, because its --join names no other node",
+                     "Set --join on that node to the addresses of all nodes, and restart it."));
+  }
   Controller& controller = *admitted.loop().node().controller;
   controller.propose(std::move(node),
                      [&controller, done = std::move(done)](const Status& registered) mutable {

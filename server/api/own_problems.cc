@@ -84,9 +84,18 @@ void add_given_up_topics(const Node& node, const Image& image, Problems& all) {
 }
 
 void add_clock_problem(const Node& node, Problems& all) {
+  const NodeId id = node.config.node_id;
+  if (const Status confirmed = node.clock.check_confirmed(); !confirmed && node.clock.is_overdue) {
+    Problem& found = all.emplace_back(
+        problems::kClockUnconfirmed,
+        fmt::format("node {} rejects writes that store its time, and expires nothing: {}", id,
+                    confirmed.error().message),
+        confirmed.error().specific_remedy);
+    found.nodes = {id};
+    found.subject = std::to_string(id);
+  }
   const TimeUs error_us = node.clock.error_us;
   if (error_us == 0) return;
-  const NodeId id = node.config.node_id;
   Problem& found = all.emplace_back(
       problems::kWrongClock,
       fmt::format(
@@ -131,17 +140,6 @@ void add_connection_problem(const Node& node, Problems& all) {
   found.nodes = {id};
   found.subject = fmt::format("connections:{}", id);
   found.tenant = kOperatorsOnly;
-}
-
-// Nodes on one machine are a trial, and they share its disk.
-void add_join_problem(const Node& node, const Image& image, Problems& all) {
-  const Config& config = node.config;
-  const bool can_create_cluster =
-      config.join.empty() && config.metadata_store.is_raft() && (config.roles & kMetadataRole) != 0;
-  if (!can_create_cluster || image.nodes.size() < 2 || net::is_loopback(node.advertise)) return;
-  all.push_back(
-      node_problem(problems::kJoinMissing, config.node_id,
-                   "has no join list, so it creates a second cluster if it loses its disk"));
 }
 
 // With up to three brokers, each one has a replica of every partition by default, so zones change
@@ -204,7 +202,6 @@ Problems own_problems(const Node& node) {
   add_certificate_problem(node, polled);
   add_connection_problem(node, polled);
   add_listener_problems(node.config, *image, polled);
-  add_join_problem(node, *image, polled);
   add_zone_problem(node.config, *image, polled);
   add_backup_problems(node, polled);
   add_limit_problems(node, polled);

@@ -194,6 +194,12 @@ RolloutOptions RolloutOptions::parse(std::string_view configuration) {
 ChangeVerdict judge_change(const PlannedChange& change, const ClusterSurvey& survey,
                            const AskSafeToStop& ask) {
   if (survey.members.empty()) return judge_without_members(change, survey);
+  if (change.must_stay_alone && survey.members.size() > 1 && change.nodes.value_or(2) > 1) {
+    return refuse_change("join_required",
+                         "the node would not start, because the cluster has other members and "
+                         "--join names none of them",
+                         "Set --join to the addresses of the metadata nodes.");
+  }
   if (change.nodes.value_or(0) > 0) {
     if (ChangeVerdict verdict = judge_members(*change.nodes, survey); verdict.refusal) {
       verdict.patience = survey.is_from_controller ? 0 : 1;  // Other nodes can lag.
@@ -212,7 +218,14 @@ ChangeVerdict judge_change(const PlannedChange& change, const ClusterSurvey& sur
   if (ChangeVerdict verdict = judge_stages(change, survey); verdict.refusal) return verdict;
   if (!survey.is_from_controller)
     return refuse_for_silence(fmt::format("node {} is its controller", survey.controller), 1);
-  return judge_restarts(change, survey, ask);
+  ChangeVerdict verdict = judge_restarts(change, survey, ask);
+  if (survey.members.size() == 1 && change.nodes.value_or(1) > 1) {
+    verdict.warnings.push_back(
+        fmt::format("node {} accepts new nodes only while it runs with a --join list that names "
+                    "them, so restart it without waiting for them",
+                    survey.members.begin()->first));
+  }
+  return verdict;
 }
 
 }  // namespace andyx::server

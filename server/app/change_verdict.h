@@ -31,6 +31,7 @@ struct PlannedChange {
   RolloutOptions options;
   std::optional<NodeId> nodes;   // the highest id that remains; 0: all nodes stop
   bool expects_running = false;  // A firewall or DNS can make running nodes look absent.
+  bool must_stay_alone = false;  // see server/base/join_list.h
 };
 
 // What a node with the new configuration finds at an address.

@@ -19,6 +19,7 @@
 #include "server/app/cluster_survey.h"
 #include "server/base/config.h"
 #include "server/base/config_options.h"
+#include "server/base/join_list.h"
 #include "server/broker/loop/node.h"
 
 namespace andyx::server {
@@ -54,6 +55,7 @@ change is refused.
 
 Codes of refusals:
   members_remain       A node above --nodes has not been removed from the cluster.
+  join_required        A metadata node beyond loopback has other members, but none in --join.
   nodes_incompatible   Restarted and running nodes could not connect to each other, for example
                        because the change skips a stage of TLS or authentication.
   node_down            A node would stop while one with a lower id is down.
@@ -210,6 +212,7 @@ ChangeVerdict await_change_verdict(const CheckChangeArguments& arguments, const 
   addresses.insert(addresses.end(), config.join.begin(), config.join.end());
   addresses.push_back(own);
   PlannedChange change{RolloutOptions::parse(config.as_toml), arguments.nodes};
+  change.must_stay_alone = must_stay_alone(config);
   const auto started = net::steady_now();
   while (true) {
     const ClusterSurvey survey = survey_cluster(options, addresses);

@@ -33,6 +33,7 @@ void continue_alone(Image& image, NodeId self) {
     record.find(self)->alive = true;
     if (record.main != self) static_cast<void>(force_main(record, self));
     record.min_in_sync = 1;
+    record.eligible.clear();
   });
 }
 

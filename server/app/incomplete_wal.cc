@@ -52,7 +52,7 @@ bool others_have_all_replicas(Node& node, const Error& why) {
                   .specific_remedy = "Start the other nodes."});
   // After a crash, the other replicas may first have to return to the in-sync sets.
   const milliseconds patience_with_controller(config.failure_timeout.scale(8'000));
-  auto deadline = net::steady_now() + milliseconds(config.replica_wait_ms);
+  auto deadline = net::steady_now() + std::chrono::minutes(1);
   // A new controller lists a dead node as online for one session.
   const milliseconds session(config.failure_timeout.scale(2'000));
   auto doubted_at = net::steady_now();
@@ -63,8 +63,7 @@ bool others_have_all_replicas(Node& node, const Error& why) {
     if (net::steady_now() >= doubted_at + session) return true;
     if (is_replaceable && !std::exchange(has_controller, true))
       deadline = net::steady_now() + patience_with_controller;
-    if ((has_controller || config.replica_wait_ms != 0) && net::steady_now() >= deadline)
-      return false;
+    if (net::steady_now() >= deadline) return false;
   }
 }
 

@@ -9,8 +9,8 @@
 namespace andyx::server {
 
 // Returns whether a node with a controller has confirmed that each partition of this node has
-// another in-sync replica online. Blocks while that may still change, but at most for about
-// --replica-wait-ms. `why` is the error of storage, for the log and for clients.
+// another in-sync replica online. Blocks while that may still change, but at most for about a
+// minute. `why` is the error of storage, for the log and for clients.
 bool others_have_all_replicas(Node& node, const Error& why);
 
 }  // namespace andyx::server

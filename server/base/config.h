@@ -112,8 +112,6 @@ struct Config {
   std::uint64_t erase_within_ms = 30ULL * 24 * 3'600 * 1'000;
   std::uint32_t idle_timeout_ms = limits::kIdleTimeoutMs;
   FailureTimeout failure_timeout;
-  std::uint32_t voter_wait_ms = 10'000;
-  std::uint32_t replica_wait_ms = 60'000;  // 0: unlimited
   MetadataStoreConfig metadata_store;
   ObjectStoreConfig object_store;
   BackupConfig backup;

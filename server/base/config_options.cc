@@ -254,11 +254,11 @@ void add_cluster_options(CLI::App& app, Config& config, RawOptions& raw) {
       ->check(not_empty())
       ->check(list_of(one_of({"broker", "metadata", "balancer"})));
   group
-      .text(
-          "--join", "HOST:PORT,...", raw.join,
-          "Addresses of the cluster's nodes. Give all nodes the same list: they form a new "
-          "cluster once all of them are running, or join the cluster that one of them belongs "
-          "to. Without this option, a node with a new data directory creates its own cluster. Can be repeated.")
+      .text("--join", "HOST:PORT,...", raw.join,
+            "Addresses of the cluster's nodes. Give all nodes the same list: they form a new "
+            "cluster once all of them are running, or join the cluster that one of them belongs "
+            "to. Without this option, a node with a new data directory creates its own cluster, "
+            "which other nodes can join only on loopback. Can be repeated.")
       ->check(list_of(address_or({})));
   group
       .text("--zone", "NAME", config.zone,
@@ -273,17 +273,6 @@ void add_cluster_options(CLI::App& app, Config& config, RawOptions& raw) {
                "How long a node can be silent before others take over. The timeouts for elections, "
                "lagging replicas and hung disks grow in proportion. Raise it on all nodes if the "
                "network is slow or the machines are overloaded.",
-               &kInMilliseconds);
-  group.number("--replica-wait-ms", config.replica_wait_ms, 0, 86'400'000,
-               "How long a main (leader) waits after a crash if every other replica that has all "
-               "committed messages is offline. It then assumes that its own disk is not outdated. "
-               "0 means no limit.",
-               &kInMilliseconds);
-  group.number("--voter-wait-ms", config.voter_wait_ms, 0, 86'400'000,
-               "How long a metadata voter that starts and finds no controller waits for the other "
-               "voters before it votes without them. Raise it on all nodes if they can start "
-               "further apart after a power failure. If a voter never returns, the cluster is then "
-               "unavailable for that much longer. 0 means no limit.",
                &kInMilliseconds);
   group.text("--deployment-id", "TEXT", config.deployment_id,
              "Identifies this deployment of the node. A node that was removed from its cluster "

@@ -33,6 +33,16 @@ void settle_for_survivors(PartitionRecord& partition, const Image& from, NodeId 
   if (is_there) partition.min_in_sync = std::min(partition.min_in_sync, left);
 }
 
+// Otherwise, the survivor's partitions would wait for these nodes.
+void give_up_other_voters(Image& image, const Image& from, NodeId survivor) {
+  for (const NodeRecord& node : from.nodes) {
+    if (node.id == survivor || (node.roles & kMetadataRole) == 0) continue;
+    auto lost = std::make_shared<NodeRecord>(node);
+    lost->replaceable = true;
+    image.nodes.put(std::move(lost));
+  }
+}
+
 PartitionRecord recovered(PartitionRecord partition, const Image& from, const RecoveredGroup& as) {
   partition.main_epoch += lost_epochs(as);
   partition.version += lost_epochs(as);
@@ -104,6 +114,7 @@ std::shared_ptr<const Image> recovered_image(const Image& from, const RecoveredG
   for (const RemovedNode& node : from.removed_nodes) {
     if (as.alone || node.id == as.survivor) image->removed_nodes.erase(node.disk_id);
   }
+  if (as.survivor != 0) give_up_other_voters(*image, from, as.survivor);
   if (as.alone) {
     image->cluster_id = as.alone->cluster_id;
     for (const NodeRecord& node : from.nodes) image->nodes.erase(node.id);

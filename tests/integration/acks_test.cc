@@ -38,7 +38,10 @@ struct TwoReplicas {
   void set(const std::string& setting) { cli().ok({"topic", "settings", "t", "--set", setting}); }
   void kill_follower() {
     nodes.node(3).kill_now();
-    REQUIRE(wait_until([&] { return partition().at("in_sync") == Json{2}; }));
+    REQUIRE(wait_until([&] {
+      const Json now = partition();
+      return now.at("in_sync") == Json{2} && now.at("eligible").empty();
+    }));
   }
   // Makes node 3 the main, although it lacks what node 2 stored after kill_follower().
   void fail_over() {

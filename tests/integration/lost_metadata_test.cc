@@ -295,7 +295,10 @@ TEST_CASE("a copy whose end cannot be proved leads nothing, unless it is the onl
   });
   const std::size_t alone = place(single, [](const Json& p) { return p.at("main") == 3; });
   cluster.node(1).kill_now();
-  REQUIRE(wait_until([&] { return partitions("both")[shared].at("in_sync") == Json{3}; }));
+  REQUIRE(wait_until([&] {
+    const Json now = partitions("both")[shared];
+    return now.at("in_sync") == Json{3} && now.at("eligible").empty();
+  }));
   ServerProcess& third = cluster.node(3);
   third.kill_now();
   lose_watermark(third.data_dir());

@@ -61,8 +61,17 @@ def await_waiting_main(node: Node) -> None:
         problems = (node.poll_json("problems", "problems") or {}).get("problems", [])
         return next((each for each in problems if each["code"] == "replica_awaited"), None)
 
-    assert "node 2" in wait_for(problem, "the problem replica_awaited")["summary"]
+    found, command = wait_for(problem, "the problem replica_awaited"), "cluster replace 2 --accept-data-loss"
+    assert "node 2" in found["summary"]
+    assert command in found["remedy"]
+    wait_for(lambda: command in node.log(), "the command in the log")
     assert "waits for another replica" in produce(node, TOPIC, record_batch([b"too early"]), acks=1).error_message
+
+
+def give_up_node_2(cluster: Cluster) -> None:
+    await_waiting_main(cluster[1])
+    replace = ("cluster", "replace", "2", "--accept-data-loss", "--yes")
+    wait_for(lambda: cluster[1].try_cli(*replace).returncode == 0, "node 2 to be given up")
 
 
 @pytest.mark.parametrize("returning", [(1, 2, 3), (1, 3)])
@@ -98,11 +107,11 @@ def test_an_outdated_main_waits_for_the_only_other_complete_replica(start_cluste
     assert stored(cluster) == [b"first", b"second"]
 
 
-@pytest.mark.parametrize("ending", ["timeout", "operator", "clean stop"])
+@pytest.mark.parametrize("ending", ["replacement", "election", "clean stop"])
 def test_a_partition_returns_although_its_other_complete_replica_never_does(
     start_cluster: Callable[..., Cluster], ending: str
 ) -> None:
-    cluster = start_with_main_on_node_1(start_cluster, "--replica-wait-ms", "1000" if ending == "timeout" else "0")
+    cluster = start_with_main_on_node_1(start_cluster)
     take_node_3_out_of_sync(cluster)
     write(cluster, b"second")
     cluster[2].kill()
@@ -111,7 +120,9 @@ def test_a_partition_returns_although_its_other_complete_replica_never_does(
     else:
         cluster[1].kill()
     start_together(cluster[1], cluster[3])
-    if ending == "operator":
+    if ending == "replacement":
+        give_up_node_2(cluster)
+    if ending == "election":
         await_waiting_main(cluster[1])
         cluster[1].cli("cluster", "elect", TOPIC, "0", "--to", "1", "--accept-data-loss", "--yes")
 
@@ -122,7 +133,7 @@ def test_a_partition_returns_although_its_other_complete_replica_never_does(
 def test_a_loss_is_reported_if_the_awaited_replica_returns_too_late(
     start_cluster: Callable[..., Cluster], is_forced: bool
 ) -> None:
-    cluster = start_with_main_on_node_1(start_cluster, "--replica-wait-ms", "0" if is_forced else "1000")
+    cluster = start_with_main_on_node_1(start_cluster)
     take_node_3_out_of_sync(cluster)
     snapshot = take_snapshot(cluster[1])
     write(cluster, b"second")
@@ -134,6 +145,8 @@ def test_a_loss_is_reported_if_the_awaited_replica_returns_too_late(
         await_waiting_main(cluster[1])
         output = cluster[1].cli("cluster", "elect", TOPIC, "0", "--to", "1", "--accept-data-loss", "--yes")
         assert "node 2 may have more recent messages" in output
+    else:
+        give_up_node_2(cluster)
     assert stored(cluster) == [b"first"]
 
     cluster.start()

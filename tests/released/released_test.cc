@@ -204,9 +204,14 @@ void check_ledger_continues(const Cli& cli) {
 TEST_CASE("a cluster is upgraded and serves although a node never starts" *
           doctest::test_suite("data")) {
   const Released released;
-  const auto nodes = start_cluster(released, 2, {"--voter-wait-ms=1", "--replica-wait-ms=1"});
+  const auto nodes = start_cluster(released, 2);
   for (const auto& node : nodes) CHECK(feature_level(Cli(*node)) == kOldestServedLevel);
-  check_ledger_continues(Cli(*nodes.back()));
+  // Releases before 0.7.0 leave no proof of a clean stop, so a main can be waiting for node 3.
+  const Cli cli(*nodes.back());
+  REQUIRE(wait_until([&] {
+    return cli.run({"cluster", "replace", "3", "--accept-data-loss", "--yes"}).exit_code == kDone;
+  }));
+  check_ledger_continues(cli);
 }
 
 TEST_CASE("one node of a cluster continues after a forced recovery" * doctest::test_suite("data")) {

@@ -1,6 +1,5 @@
 """What the server ignores, forgets or leaves open is a problem, which ends with its remedy."""
 
-import re
 import subprocess
 import time
 from pathlib import Path
@@ -169,27 +168,27 @@ def test_a_deleted_delayed_message_is_a_loss_without_subscriptions(servers: Serv
     assert " 2 unacknowledged" in await_problem(node, RETENTION_LOSS, topic="andyx://default/default/default/reminders")["summary"]
 
 
-def test_a_first_node_without_a_join_list_is_a_problem_once_it_has_company(tmp_path: Path) -> None:
+def test_a_node_without_a_join_list_has_no_other_members(tmp_path: Path) -> None:
     script = """
         ip address add 192.0.2.1/32 dev lo
-        export ANDYX_SERVER=192.0.2.1:7001
-        node() {
-            "$0" --node-id "$1" --data-dir "data$1" --listen "192.0.2.1:700$1" --http-listen off --kafka-listen off \\
-                "${@:2}" >"$1.log" 2>&1 &
-            until grep -qs "ready on" "$1.log"; do sleep 0.05; kill -0 $!; done
-        }
-        has_problem() { "$cli" problems >listed || true; grep -q join_missing listed; }
-        node 1; first=$!
-        if has_problem; then exit 1; fi
-        node 2 --join 192.0.2.1:7001
-        until has_problem; do sleep 0.1; done
-        cp listed before
-        kill $first; wait $first; rm 1.log
-        node 1 --join 192.0.2.1:7001,192.0.2.1:7002
-        while has_problem; do sleep 0.1; done
+        options() { echo --node-id "$1" --data-dir "data$1" --listen "192.0.2.1:700$1" --http-listen off --kafka-listen off; }
+        launch() { rm -f "$1.log"; "$0" $(options "$1") "${@:2}" >"$1.log" 2>&1 & }
+        logs() { until grep -qs "$2" "$1.log"; do sleep 0.05; done; }
+        launch 1; first=$!
+        logs 1 "ready on"
+        launch 2 --join 192.0.2.1:7001
+        logs 2 "accepts no other member"
+        kill $first; wait $first
+        launch 1 --join 192.0.2.1:7001,192.0.2.1:7002; first=$!
+        logs 2 "ready on"
+        until [ -s data1/nodes ]; do sleep 0.05; done
+        "$0" check-change $(options 1) >checked 2>&1 || true
+        kill $first; wait $first
+        if "$0" $(options 1) >refused 2>&1; then exit 1; fi
     """
     in_own_network(script, tmp_path)
-    assert re.findall(r"join_missing:\d+", (tmp_path / "before").read_text()) == ["join_missing:1"]
+    assert "join_required" in (tmp_path / "checked").read_text()
+    assert "--join 192.0.2.1:7001,192.0.2.1:7002" in (tmp_path / "refused").read_text()
 
 
 def test_added_partitions_are_a_problem_for_one_deduplication_window(servers: Servers, tmp_path: Path) -> None:

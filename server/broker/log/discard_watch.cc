@@ -85,7 +85,7 @@ void DiscardWatch::truncating(const CutLog& cut) {
 
 void DiscardWatch::was_outdated(const RecordsDiscarded& records) {
   report({records.epoch, records.from, records.to},
-         "the replica that has returned saves them in its folder cut; raise --replica-wait-ms");
+         "the replica that has returned saves them in its folder cut");
 }
 
 // If this log has no batch of the epoch, a longer tail of an earlier one can occupy its offsets.

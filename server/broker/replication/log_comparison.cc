@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -37,29 +38,33 @@ void LogComparison::image_moved(const ReplicationRecord& record) {
   internal_.stand_down();
 }
 
+std::uint64_t LogComparison::patience_ms() const {
+  return shared_.loop.node().config.failure_timeout.scale(MainOptions{}.max_lag_ms);
+}
+
 ComparisonVerdict LogComparison::judge(const ReplicationRecord& record) const {
   assert(messages_.main() != nullptr && internal_.main() != nullptr);
   const std::vector<NodeId> damaged = shared_.repairs.damaged_copies(subject_.id);
+  const Image& image = shared_.loop.image();
   std::vector<ComparedReplica> others;
   for (const ReplicaMember& member : record.replicas) {
     if (member.node == record.main) continue;
+    const auto node = image.find_node(member.node);
     others.push_back({.node = member.node,
                       .messages = messages_.main()->recency_of(member.node),
                       .internal = internal_.main()->recency_of(member.node),
-                      .is_damaged = std::ranges::count(damaged, member.node) > 0});
+                      .is_damaged = std::ranges::count(damaged, member.node) > 0,
+                      .is_given_up = node && node->replaceable});
   }
-  const Config& config = shared_.loop.node().config;
+  const auto topic = image.find_topic(subject_.topic);
   const bool is_outdated = messages_.copy().lacks_committed() || internal_.copy().lacks_committed();
-  // Without fsync, it is normal for a crash to lose committed records.
-  const bool waits_forever = is_outdated || !config.fsync || config.replica_wait_ms == 0;
-  return judge_comparison(
-      {.record = record,
-       .others = others,
-       .waited_ms = waited_ms_,
-       .limits = {.online_ms = config.failure_timeout.scale(MainOptions{}.max_lag_ms),
-                  .unknown_ms = waits_forever ? UINT64_MAX : config.replica_wait_ms},
-       .stopped_cleanly = shared_.disk_trust.stopped_cleanly && !is_outdated,
-       .is_damaged = shared_.repairs.damaged(subject_.id)});
+  return judge_comparison({.record = record,
+                           .others = others,
+                           .waited_ms = waited_ms_,
+                           .patience_ms = patience_ms(),
+                           .stopped_cleanly = shared_.disk_trust.stopped_cleanly && !is_outdated,
+                           .is_damaged = shared_.repairs.damaged(subject_.id),
+                           .accepts_loss = topic && topic->effective.unclean_election});
 }
 
 // A request to the controller can be lost, so it is repeated. Most waits end before the first
@@ -84,15 +89,18 @@ bool LogComparison::is_confirmed(const ReplicationRecord& record) {
   if (!is_time_to_act(verdict, now_ms)) return false;
 
   CoreLoop& loop = shared_.loop;
-  const auto warn = [&](const char* message) {
+  const auto topic_path = [&] {
     const auto topic = loop.image().find_topic(subject_.topic);
-    log::warn(message, {{"topic", topic ? topic->name.path() : ""},
+    return topic ? topic->name.path() : "";
+  };
+  const auto warn = [&](const char* message) {
+    log::warn(message, {{"topic", topic_path()},
                         {"partition", subject_.index},
                         {"node", verdict.node},
                         {"end_offset", messages_.copy().end}});
   };
   if (verdict.kind == kServeUnverified) {
-    warn("serving a partition without a comparison, because the awaited replica has not responded");
+    warn("serving a partition without a comparison, because the awaited replica is given up");
     return true;
   }
   const bool is_new = std::exchange(last_verdict_, verdict) != verdict;
@@ -101,11 +109,24 @@ bool LogComparison::is_confirmed(const ReplicationRecord& record) {
     loop.node().replication->hand_over(subject_.topic, subject_.index, record.main_epoch, verdict);
   }
   if (verdict.node == 0) return false;
+  const std::string remedy = fmt::format(
+      "Start node {0}, or check its log if it is running. If it cannot return, stop it and run "
+      "andyx-cli cluster replace {0} --accept-data-loss.",
+      verdict.node);
+  if (verdict.kind == kWait && waited_ms_ >= patience_ms() &&
+      std::exchange(logged_, verdict.node) != verdict.node) {
+    log::warn("a partition is unavailable until its main has been compared with another replica",
+              {{"topic", topic_path()},
+               {"partition", subject_.index},
+               {"node", verdict.node},
+               {"remedy", remedy}});
+  }
   watched_.begin(
       loop, {&problems::kReplicaAwaited, "verify its replica of", subject_.topic, subject_.index});
   watched_.end(
       fail(ErrorCode::kUnreachable,
-           fmt::format("it waits for node {}, which may have more recent messages", verdict.node)));
+           fmt::format("it waits for node {}, which may have more recent messages", verdict.node),
+           remedy));
   return false;
 }
 

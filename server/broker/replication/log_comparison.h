@@ -41,6 +41,7 @@ class LogComparison {
  private:
   ComparisonVerdict judge(const ReplicationRecord& record) const;
   bool is_time_to_act(const ComparisonVerdict& verdict, std::uint64_t now_ms);
+  std::uint64_t patience_ms() const;
 
   LoopReplication& shared_;
   Subject subject_;
@@ -49,7 +50,7 @@ class LogComparison {
   bool is_active_ = false;
   std::uint64_t waited_ms_ = 0, counted_to_ms_ = 0;
   ComparisonVerdict last_verdict_;
-  NodeId awaited_ = 0;
+  NodeId awaited_ = 0, logged_ = 0;
   std::uint64_t acted_ms_ = 0;
   WatchedWork watched_;
 };

@@ -291,10 +291,13 @@ class Converger {
            unready.would_interrupt(image_, *partition_, node);
   }
   // Another copy may need it yet, to be whole again: no other whole one in sync is there to give it
-  // what it lacks. One that is away and drained has been given up.
+  // what it lacks. A restarted main may need it to verify its disk. One that is away and drained
+  // has been given up.
   bool is_needed(NodeId node) const {
     const auto record = image_.find_node(node);
     if (is_damaged(node) || (!record->alive && record->draining)) return false;
+    if (partition_->in_sync.size() < 2 && holds(partition_->eligible, node))
+      return !record->replaceable;
     const auto is_whole = [&](NodeId other) {
       return other != node && !is_damaged(other) && image_.find_node(other)->alive;
     };

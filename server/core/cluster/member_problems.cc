@@ -235,8 +235,8 @@ Problems problems_of_node(const Image& image, const NodeRecord& node, const Clus
   }
   if (node.replaceable) {
     add(problems::kReplacementAwaited,
-        "is waiting to be replaced, and the loss of its disk has been accepted: start it with an "
-        "empty data directory");
+        "is waiting to be replaced, and the loss of its disk has been accepted: start it with "
+        "its data directory if that is intact, or else with an empty one");
   }
   if (!node.alive) {
     if (facts.astray.contains(node.id)) add(problems::kMetadataDiverged, facts.astray.at(node.id));

@@ -36,7 +36,7 @@ Outcome NodeLostCommand::apply(Image& image, TimeUs) const {
   change_partitions(image, node_id, [&](const Topic&, ReplicationRecord& record) {
     if (injected(InjectedFault::kForgetsReplicaRole) && record.main != node_id) return;
     if (spreads_mains && record.main == node_id) successors.elect(record);
-    session_lost(record, node_id);
+    session_lost(record, node_id, failing);
   });
   put_alive(image, **node, false);
   return {};

@@ -1,5 +1,7 @@
 #include "server/core/metadata/partition_replication.h"
 
+#include "server/core/metadata/replay_rules.h"
+
 namespace andyx::server {
 namespace {
 
@@ -33,6 +35,7 @@ void load_record(const PartitionRecord& partition, ReplicationRecord& record, au
 
 ReplicationRecord replication_record(const Image& image, const PartitionRecord& partition) {
   ReplicationRecord record;
+  record.main_releases_eligible = follows_rule(image, ReplayRule::kMainReleasesEligible);
   load_record(partition, record, [&image](NodeId node) {
     const auto known = image.nodes.lower_bound(node);
     return known != image.nodes.end() && known->id == node ? member_for(*known)
@@ -42,6 +45,7 @@ ReplicationRecord replication_record(const Image& image, const PartitionRecord& 
 }
 
 ReplicationRecords::ReplicationRecords(const Image& image) {
+  record_.main_releases_eligible = follows_rule(image, ReplayRule::kMainReleasesEligible);
   members_.reserve(image.nodes.size());
   for (const NodeRecord& node : image.nodes) members_.push_back(member_for(node));
 }

@@ -1,11 +1,14 @@
 #include "server/core/metadata/proposal.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "server/core/metadata/apply.h"
+#include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/output_sources.h"
 #include "server/core/metadata/placement.h"
@@ -36,19 +39,35 @@ Result<std::uint32_t> replication_factor(const Image& image, std::uint32_t asked
 }
 
 // Returns `chosen` if the client has chosen the nodes. The command checks those when it is applied.
-Result<Placement> place_or_say(const Image& image, std::uint32_t partitions, std::uint32_t factor,
-                               const std::vector<NodeId>& chosen, const NodeRooms& rooms,
-                               const PartitionList& existing = {}) {
+// `topic` has the existing partitions, and the settings and the factor for the new ones.
+Result<Placement> place_or_say(const Image& image, const Topic& topic, std::uint32_t partitions,
+                               const std::vector<NodeId>& chosen, const NodeRooms& rooms) {
+  const std::uint32_t factor = topic.replication_factor;
   if (!chosen.empty()) {
     if (chosen.size() == std::size_t{partitions} * factor) return Placement{factor, chosen};
     return fail(ErrorCode::kBadArgument, "the replica assignment must list " +
                                              count_text(factor, "node") + " for each of " +
                                              count_text(partitions, "new partition"));
   }
-  Placement placement = place(image, partitions, factor, rooms, existing);
-  if (placement.copies > 0) return placement;
-  return fail(ErrorCode::kNotInSync, "no broker that could hold the partitions is online",
-              "Start a broker, then try again.");
+  Placement placement = place(image, partitions, factor, rooms, topic.partitions());
+  if (placement.copies >= topic.wanted_min_in_sync()) return placement;
+  return fail(ErrorCode::kNotInSync,
+              fmt::format("{} online, but new partitions of {} need {} in sync",
+                          count_text(placement.copies, "broker is", "brokers are"),
+                          topic.name.path(), count_text(topic.wanted_min_in_sync(), "replica")),
+              "Start more brokers, and try again. If some will not return, drain them.");
+}
+
+// Returns the topic as far as its placement depends on it. Invalid settings are rejected when the
+// command is applied.
+Topic planned_topic(const Image& image, const TopicProposal& wish, std::uint32_t factor) {
+  Topic topic;
+  topic.name = wish.name;
+  topic.own = configured(image, wish.name, {}, wish.config).value_or(OwnSettings{});
+  topic.replication_factor = factor;
+  topic.async = wish.async;
+  topic.effective = effective_settings(image, topic);
+  return topic;
 }
 
 std::unexpected<Error> unknown_topic(const TopicName& name) {
@@ -91,7 +110,10 @@ class Resolver {
     }
     const auto factor = replication_factor(image_, wish.replication_factor);
     if (!factor) return std::unexpected(factor.error());
-    auto placed = place_or_say(image_, partitions, *factor, wish.placement, rooms_);
+    auto placed = place_or_say(image_, planned_topic(image_, wish, *factor), partitions,
+                               wish.placement, rooms_);
+    if (!placed && image_.find_topic(wish.name))
+      return fail(ErrorCode::kTopicExists, "topic " + wish.name.path() + " already exists");
     if (!placed) return std::unexpected(placed.error());
     return write(CreateTopicCommand{wish.name, partitions, placed->copies, std::move(placed->nodes),
                                     wish.automatic, *factor, wish.async,
@@ -128,8 +150,10 @@ class Resolver {
         other_factor || (wish.replication_factor != 0 && (topic->default_factor || is_manual));
     AlterTopicCommand command{topic->id, 1, {}, sets_factor ? factor : 0};
     if (partitions == present) return sets_factor ? write(std::move(command)) : answer(topic->id);
-    auto placed = place_or_say(image_, static_cast<std::uint32_t>(partitions - present), factor,
-                               wish.placement, rooms_, topic->partitions());
+    Topic altered = *topic;
+    altered.replication_factor = factor;
+    auto placed = place_or_say(image_, altered, static_cast<std::uint32_t>(partitions - present),
+                               wish.placement, rooms_);
     if (!placed) return std::unexpected(placed.error());
     command.replication_factor = placed->copies;
     command.placement = std::move(placed->nodes);
@@ -217,6 +241,7 @@ class Resolver {
 
   Result<Resolved> operator()(NodeLostCommand command) const {
     command.spreads_mains = true;
+    if (image_.feature_level < FeatureLevel::kVersion080) command.failing.clear();
     return unless(is(command.node_id,
                      [&](const NodeRecord& node) {
                        return node.incarnation == command.incarnation && !node.alive;

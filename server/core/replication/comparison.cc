@@ -34,8 +34,8 @@ bool is_member_of(const ReplicationRecord& record, NodeId node) {
 struct MemberFindings {
   bool is_complete = false;                          // a member is not ahead of the main
   NodeId superior = 0, catching_up = 0, silent = 0;  // these are online
-  NodeId doubtful = 0;  // it is superior, but damaged or of a later epoch
-  NodeId offline = 0;
+  NodeId doubtful = 0;               // it is superior, but damaged or of a later epoch
+  NodeId offline = 0, given_up = 0;  // these are offline
 };
 
 MemberFindings examine_members(const ComparisonInput& input) {
@@ -46,7 +46,7 @@ MemberFindings examine_members(const ComparisonInput& input) {
     if (standing == Standing::kNotAhead)
       found.is_complete = true;
     else if (!input.record.find(replica.node)->alive)
-      found.offline = replica.node;
+      (replica.is_given_up ? found.given_up : found.offline) = replica.node;
     else if (standing == Standing::kUnknown)
       found.silent = replica.node;
     else if (standing == Standing::kCatchingUp)
@@ -59,9 +59,8 @@ MemberFindings examine_members(const ComparisonInput& input) {
   return found;
 }
 
-// Chooses the best log that is left after the members have stayed away. A replica that has left
-// the sets can have an uncommitted record of a later epoch and yet lack committed ones, so only an
-// operator can choose between that log and the main's.
+// Chooses the best log that is left after the members have been given up. Because of the synced
+// epoch, a log of a later epoch lacks no committed record that the main has.
 ComparisonVerdict judge_without_members(const ComparisonInput& input, NodeId awaited) {
   using enum ComparisonVerdict::Kind;
   ComparisonVerdict verdict{kServeUnverified, awaited};
@@ -70,8 +69,9 @@ ComparisonVerdict judge_without_members(const ComparisonInput& input, NodeId awa
     const Standing standing = standing_of(replica);
     if (!member.alive || member.observer || replica.is_damaged || standing <= Standing::kNotAhead)
       continue;
-    if (standing == Standing::kCatchingUp || has_later_epoch(replica)) return {kWait, awaited};
-    verdict = {kForceElection, replica.node};
+    if (standing == Standing::kCatchingUp) return {kWait, replica.node};
+    if (verdict.kind != kForceElection || has_later_epoch(replica))
+      verdict = {kForceElection, replica.node};
   }
   return verdict;
 }
@@ -100,25 +100,24 @@ ComparisonVerdict judge_comparison(const ComparisonInput& input) {
   if (!has_other_member(input.record) || injected(InjectedFault::kTrustsOwnDisk)) return {kServe};
   const MemberFindings found = examine_members(input);
   const bool is_complete = found.is_complete || input.stopped_cleanly;
-  // With min-in-sync 1, the operator has chosen availability.
-  const bool may_serve = is_complete || input.record.min_in_sync < 2;
-  if (may_serve && input.waited_ms >= input.limits.online_ms) return {kServe};
+  const bool is_patient = input.waited_ms < input.patience_ms;
+  if (is_complete && !is_patient) return {kServe};
   // A member that is ahead can also have messages that were acknowledged with acks main.
   if (found.superior != 0) return {kHandOver, found.superior};
   // A snapshot can have a later epoch too, in records that were truncated after it was taken.
   // Another member may still show that the main is complete.
   if (found.doubtful != 0 && !is_complete) {
-    if (found.silent != 0 && input.waited_ms < input.limits.online_ms) return {kWait, found.silent};
+    if (found.silent != 0 && is_patient) return {kWait, found.silent};
     return {kHandOver, found.doubtful};
   }
   if (found.catching_up != 0) return {kWait, found.catching_up};
-  if (may_serve) return {found.silent != 0 || input.is_damaged ? kWait : kServe, found.silent};
+  if (is_complete) return {found.silent != 0 || input.is_damaged ? kWait : kServe, found.silent};
 
-  const NodeId awaited = found.silent != 0 ? found.silent : found.offline;
-  assert(awaited != 0);
   if (found.silent == 0 && injected(InjectedFault::kIgnoresOfflineMembers)) return {kServe};
-  if (input.waited_ms < std::max(input.limits.online_ms, input.limits.unknown_ms))
-    return {kWait, awaited};
+  const NodeId missing = found.silent != 0 ? found.silent : found.offline;
+  const NodeId awaited = missing != 0 ? missing : found.given_up;
+  assert(awaited != 0);
+  if (is_patient || (missing != 0 && !input.accepts_loss)) return {kWait, awaited};
   return judge_without_members(input, awaited);
 }
 

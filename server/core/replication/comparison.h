@@ -1,6 +1,7 @@
 // Decides whether a main that does not trust its disk may serve. The members of a partition are its
 // in-sync and eligible replicas. Each of them had every committed record, so if only one disk is
-// outdated, the more recent of two members' logs is complete.
+// outdated, the more recent of two members' logs is complete. No timer ends the wait for that
+// evidence.
 //
 // Pure functions; any thread.
 #pragma once
@@ -34,31 +35,27 @@ constexpr bool is_ahead(Recency recency) { return recency > Recency::kEqual; }
 struct ComparedReplica {
   NodeId node = 0;
   std::optional<Recency> messages{}, internal{};
-  bool is_damaged = false;  // so what it has beyond the main's end may be unreadable
-};
-
-struct ComparisonLimits {
-  std::uint64_t online_ms =
-      0;  // for members that are online, once the main is known to be complete
-  std::uint64_t unknown_ms = 0;  // for any member, while that is not known
+  bool is_damaged = false;   // so what it has beyond the main's end may be unreadable
+  bool is_given_up = false;  // An operator has accepted the loss of its node.
 };
 
 struct ComparisonInput {
   const ReplicationRecord& record;
   std::span<const ComparedReplica> others;  // all replicas but the main
   std::uint64_t waited_ms = 0;
-  ComparisonLimits limits{};
-  bool stopped_cleanly = false;  // which proves that the disk is not outdated
-  bool is_damaged = false;       // the main's replica is being repaired
+  std::uint64_t patience_ms = 0;  // for online replicas whose response is not essential
+  bool stopped_cleanly = false;   // which proves that the disk is not outdated
+  bool is_damaged = false;        // the main's replica is being repaired
+  bool accepts_loss = false;      // the topic has unclean-election
 };
 
 struct ComparisonVerdict {
   enum class Kind : std::uint8_t {
     kServe,
-    kServeUnverified,  // no member has responded in time
+    kServeUnverified,  // the other members, such as `node`, are given up
     kWait,             // for `node`, or for the repair if that is 0
     kHandOver,         // to the member `node`
-    kForceElection,    // of `node`, which is no member but has everything that the main has
+    kForceElection,    // of `node`, which is no member but has the best remaining log
   };
   Kind kind = Kind::kWait;
   NodeId node = 0;

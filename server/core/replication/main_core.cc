@@ -306,13 +306,19 @@ bool MainCore::required(NodeId node) const {
          !injected(InjectedFault::kJoinerNotRequired);
 }
 
+// An eligible replica can be elected, so nothing is committed until the controller has released it.
+bool MainCore::has_eligible() const {
+  return !record_.eligible.empty() && !injected(InjectedFault::kEligibleForEver);
+}
+
 bool MainCore::waits_for(NodeId replica) const {
   return required(replica) || counted_members() < record_.min_in_sync;
 }
 
 void MainCore::advance_committed(std::uint64_t now_ms) {
   if (resigned_ || copy_.is_unconfirmed) return;
-  if (counted_members() < record_.min_in_sync && !injected(InjectedFault::kCommitBelowMinInSync))
+  if ((counted_members() < record_.min_in_sync || has_eligible()) &&
+      !injected(InjectedFault::kCommitBelowMinInSync))
     return;
   Offset committed = copy_.durable;
   bool lacks_row = copy_.synced_epoch() < needed_epoch_;
@@ -406,7 +412,7 @@ bool MainCore::holds_enough(const Peer& peer) const {
   return peer.durable >= needed && !lacks_synced_epoch(peer.durable, peer.synced_epoch);
 }
 
-// An unconfirmed main must not add a replica, because the eligible ones would then be forgotten.
+// An unconfirmed main must propose nothing, because the eligible replicas would then be forgotten.
 void MainCore::change_set(std::uint64_t now_ms) {
   if (resigned_ || copy_.is_unconfirmed) return;
   if (pending_) {
@@ -420,7 +426,8 @@ void MainCore::change_set(std::uint64_t now_ms) {
   for (const ReplicaMember& member : record_.replicas) {
     if (can_spare(member, members)) std::erase(members, member.node);
   }
-  if (members.size() < record_.in_sync.size()) {
+  const bool releases_eligible = has_eligible() && members.size() >= record_.min_in_sync;
+  if (members.size() < record_.in_sync.size() || releases_eligible) {
     admitted_ = 0;
     propose(members, now_ms);
     return advance_committed(now_ms);

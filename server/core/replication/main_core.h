@@ -199,6 +199,7 @@ class MainCore {
   // The in-sync set.
   std::size_t counted_members() const;
   bool required(NodeId node) const;
+  bool has_eligible() const;
   void advance_committed(std::uint64_t now_ms);
   void committed_moved(std::uint64_t now_ms);
   std::uint64_t lag_ms(const Peer& peer, std::uint64_t now_ms) const;

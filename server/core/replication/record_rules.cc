@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 #include <string>
+#include <utility>
 
 #include "protocol/base/injected_fault.h"
 
@@ -11,17 +12,25 @@ namespace andyx::server {
 namespace {
 
 // Out of the set; those who leave it too small stay eligible.
-void leave(ReplicationRecord& record, NodeId node) {
+void leave(ReplicationRecord& record, NodeId node, std::span<const NodeId> failing = {}) {
   if (std::erase(record.in_sync, node) == 0) return;
-  if (record.in_sync.size() < record.min_in_sync && !record.is_eligible(node))
+  const auto remaining = std::ranges::count_if(
+      record.in_sync, [&](NodeId other) { return !std::ranges::contains(failing, other); });
+  const std::uint32_t needed =
+      std::max(record.min_in_sync, record.main_releases_eligible ? 2U : 1U);
+  if (std::cmp_less(remaining, needed) && !record.is_eligible(node))
     record.eligible.push_back(node);
 }
 
 // From here on commits go on without those who are not in the set.
-void settle_eligible(ReplicationRecord& record) {
-  std::erase_if(record.eligible, [&](NodeId node) { return record.is_in_sync(node); });
+void release_eligible(ReplicationRecord& record) {
   if (record.in_sync.size() >= record.min_in_sync && !injected(InjectedFault::kEligibleForEver))
     record.eligible.clear();
+}
+
+void settle_eligible(ReplicationRecord& record) {
+  std::erase_if(record.eligible, [&](NodeId node) { return record.is_in_sync(node); });
+  if (!record.main_releases_eligible) release_eligible(record);
 }
 
 void make_main(ReplicationRecord& record, NodeId node) {
@@ -106,16 +115,17 @@ Status change_in_sync(ReplicationRecord& record, const SetProposal& proposal, Le
     if (!record.is_in_sync(member.node)) record.in_sync.push_back(member.node);
   }
   settle_eligible(record);
+  release_eligible(record);
   ++record.version;
   return {};
 }
 
-void session_lost(ReplicationRecord& record, NodeId node) {
+void session_lost(ReplicationRecord& record, NodeId node, std::span<const NodeId> failing) {
   ReplicaMember* member = record.find(node);
   if (member == nullptr || !member->alive) return;
   member->alive = false;
   if (!record.is_in_sync(node) && record.main != node) return;
-  leave(record, node);
+  leave(record, node, failing);
   if (record.main == node) elect_anyone(record);
   ++record.version;
 }

@@ -3,6 +3,8 @@
 // where commands are applied to the image, so they are deterministic.
 #pragma once
 
+#include <span>
+
 #include "protocol/base/error.h"
 #include "server/core/replication/replication_record.h"
 
@@ -14,13 +16,14 @@ enum class Leavers : std::uint8_t { kTogether, kInTurn };
 
 // A main's proposal. kNotMain: of another epoch, version or node. kNotInSync: a member is dead, of
 // another incarnation, an observer, not a replica, named twice, or the main itself is missing. The
-// record is unchanged then.
+// record is unchanged then. A set of min-in-sync replicas ends all eligibility.
 Status change_in_sync(ReplicationRecord& record, const SetProposal& proposal,
                       Leavers leavers = Leavers::kTogether);
 
 // The controller has given up the session of `node`: it leaves the set at once. Where it was main,
-// another one is elected, or there is none for now.
-void session_lost(ReplicationRecord& record, NodeId node);
+// another one is elected, or there is none for now. It stays eligible unless min-in-sync replicas,
+// and at least two, remain in the set. Those on `failing` nodes do not count.
+void session_lost(ReplicationRecord& record, NodeId node, std::span<const NodeId> failing = {});
 
 // `node` has registered with a new incarnation. `intact`: it is the disk that it had, and what was
 // durable there still is; otherwise it leaves the set and is not eligible any more. A main goes on

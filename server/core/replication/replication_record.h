@@ -35,9 +35,12 @@ struct ReplicationRecord {
   std::uint32_t min_in_sync = 1;
   std::vector<ReplicaMember> replicas;  // every copy, the main included
   std::vector<NodeId> in_sync;          // the copies that every commit waits for
-  // Left while fewer than min-in-sync remained: since then nothing was committed without them
-  // holding it, so each may be elected cleanly until its disk changes (KIP-966).
+  // Replicas that have left the set, but have every committed record, because nothing is committed
+  // while there are any. Each may be elected cleanly until its disk changes (KIP-966).
   std::vector<NodeId> eligible;
+  // Only the main's proposal ends an eligibility, so a main that has yet to verify its disk keeps a
+  // member to compare with. Below feature level 6, a set of min-in-sync replicas ends it.
+  bool main_releases_eligible = true;
 
   const ReplicaMember* find(NodeId node) const;
   ReplicaMember* find(NodeId node);

@@ -13,7 +13,9 @@
 #include "server/broker/session/authentication.h"
 #include "server/broker/session/session.h"
 #include "server/cluster/cluster_controller.h"
+#include "server/cluster/introductions.h"
 #include "server/core/cluster/node_in_sync.h"
+#include "server/core/cluster/problem_kinds.h"
 #include "server/http/routes.h"
 #include "server/metadata/raft_metadata_log.h"
 
@@ -35,6 +37,13 @@ std::string stuck_loop(const Node& node) {
   return {};
 }
 
+// Returns an empty string unless the voters wait for a node.
+std::string why_voters_wait(const Node& node) {
+  if (node.introductions == nullptr) return {};
+  const std::vector<NodeId> awaited = node.introductions->awaited_voters();
+  return awaited.empty() ? "" : awaited_voters_text(awaited);
+}
+
 // Returns why the node cannot serve even reads, or an empty string if it can.
 std::string what_is_missing(Session& session) {
   const Node& node = session.loop().node();
@@ -47,8 +56,9 @@ std::string what_is_missing(Session& session) {
       return problem;
   }
   const auto self = session.image().find_node(node.config.node_id);
-  if (!self || !self->alive) return "the cluster considers this node offline";
-  return {};
+  if (self && self->alive) return {};
+  const std::string wait = why_voters_wait(node);
+  return wait.empty() ? "the cluster considers this node offline" : wait;
 }
 
 std::string why_node_catches_up(const Node& node, const Image& image) {
@@ -80,6 +90,15 @@ std::string why_peers_distrust(const Node& node, const NodeRecord& self) {
   if (verdict == NodeVerdict::kStarting)
     return "other nodes or clients may not be able to reach this node yet";
   return "this node is demoted, because it is " + std::string(verdict_name(verdict));
+}
+
+// The problem's summary is left out, because it names a topic, and this response is public.
+std::string why_partitions_wait(const Node& node) {
+  for (const Problem& problem : node.problems->list()) {
+    if (problem.code == problems::kReplicaAwaited.code)
+      return "partitions wait for another replica. " + problem.remedy;
+  }
+  return {};
 }
 
 // With require-tls, the state of the node is not revealed on unencrypted connections.
@@ -129,8 +148,11 @@ void answer_readyz(const Asker& asker, Request, Respond respond) {
   if (!trouble.empty() || !show_reason)
     return respond(health_response("ready", trouble, show_reason));
   // Clients still need the node to read from a full disk, and for the replicas on its other disks.
-  std::string limitation = why_it_stores_nothing(node.shard->status(), node.config.data_dir);
+  std::string limitation = why_voters_wait(node);
+  if (limitation.empty())
+    limitation = why_it_stores_nothing(node.shard->status(), node.config.data_dir);
   if (limitation.empty()) limitation = why_replicas_are_offline(node);
+  if (limitation.empty()) limitation = why_partitions_wait(node);
   respond(health_response(limitation.empty() ? "ready" : "ready, but " + limitation, {}, true));
 }
 
@@ -141,6 +163,7 @@ void answer_in_sync(const Asker& asker, Request, Respond respond) {
   const auto image = session.loop().image_pointer();
   const auto self = image->find_node(node.config.node_id);  // a node that is ready has a record
   std::string trouble = what_is_missing(session);
+  if (trouble.empty()) trouble = why_voters_wait(node);
   if (trouble.empty()) trouble = why_replicas_are_offline(node);
   if (trouble.empty()) trouble = why_image_is_stale(node, *self);
   if (trouble.empty()) trouble = why_peers_distrust(node, *self);

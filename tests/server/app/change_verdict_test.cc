@@ -50,6 +50,13 @@ TEST_CASE_FIXTURE(ThreeNodes, "a rollout may begin with a lagging node that has 
   CHECK(refusal().empty());
 }
 
+TEST_CASE_FIXTURE(ThreeNodes, "a member of a cluster does not lose its join list") {
+  change.must_stay_alone = true;
+  CHECK(refusal() == "join_required");
+  change.nodes = 1;
+  CHECK(refusal() == "members_remain");
+}
+
 TEST_CASE_FIXTURE(ThreeNodes, "an isolated node does not make the cluster look stopped") {
   survey.controller = 0;
   change.nodes = 0;

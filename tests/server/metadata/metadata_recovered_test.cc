@@ -107,6 +107,7 @@ TEST_CASE_FIXTURE(Fixture, "a survivor commits alone where it is in sync") {
   const auto of_1 = recovered_image(image(), {.group = 9, .alone = {}, .survivor = 1});
   CHECK(of_1->find_partition(1, 0)->min_in_sync == 1);
   CHECK(of_1->find_partition(1, 1)->min_in_sync == 1);
+  for (const NodeRecord& node : of_1->nodes) CHECK(node.replaceable == (node.id != 1));
   const auto of_2 = recovered_image(image(), {.group = 9, .alone = {}, .survivor = 2});
   CHECK(of_2->find_partition(1, 0)->min_in_sync == 2);
   CHECK(of_2->find_partition(1, 1)->min_in_sync == 1);

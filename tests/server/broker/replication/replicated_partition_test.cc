@@ -651,6 +651,24 @@ TEST_CASE("a new main rejects acks main until its followers have matched its log
   CHECK(cluster.produce_lightly(2, 3).get() == ErrorCode::kOk);
 }
 
+TEST_CASE("a restarted main of two replicas waits until the other one returns or is given up") {
+  ScriptedCluster cluster(2, {.replicas = {1, 2}});
+  REQUIRE(cluster.until_serving(1));
+  produce_all(cluster, 1, 0, 3);
+  cluster.kill(1);
+  cluster.kill(2);
+  cluster.start(1);
+  cluster.lose(2);
+  net::sleep_for(std::chrono::minutes(3));
+  CHECK(cluster.record().is_eligible(2));
+  CHECK(cluster.produce_lightly(1, 3).get() == ErrorCode::kNotMain);
+  SUBCASE("it returns") { cluster.start(2); }
+  SUBCASE("it is given up") { cluster.give_up(2); }
+  REQUIRE(cluster.until_serving(1));
+  produce_all(cluster, 1, 3, 4);
+  CHECK(cluster.log(1, kLog) == messages(0, 4));
+}
+
 TEST_CASE("a new main accepts acks main below min-in-sync") {
   ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2});
   REQUIRE(cluster.until_serving(1));

@@ -47,6 +47,35 @@ TEST_CASE_FIXTURE(ThreeCurrentNodes,
   CHECK(at().min_in_sync == 3);
 }
 
+TEST_CASE_FIXTURE(ThreeCurrentNodes,
+                  "no partition is created with fewer replicas than min-in-sync") {
+  REQUIRE(lose(3).status);
+  TopicProposal strict{.name = topic_name("strict"), .partitions = 1};
+  strict.config.settings = {{"min-in-sync", "3"}};
+  CHECK(code_of(wish(strict)) == ErrorCode::kNotInSync);
+  REQUIRE(lose(2).status);
+  CHECK(code_of(create("new", 1, 0)) == ErrorCode::kNotInSync);
+  CHECK(code_of(create("t", 1, 0)) == ErrorCode::kTopicExists);
+  CHECK(code_of(wish(TopicAlteration{topic_name("t"), 3})) == ErrorCode::kNotInSync);
+  CHECK(create("two", 1, 2).status);
+  CHECK(create("async", 1, 3, true).status);
+  set_min_in_sync("default", "1");
+  CHECK(create("new", 1, 0).status);
+}
+
+TEST_CASE("the controller keeps a second member eligible only from feature level 6 on") {
+  for (const FeatureLevel level : {FeatureLevel::kVersion070, FeatureLevel::kVersion080}) {
+    Cluster cluster(3);
+    REQUIRE(cluster.apply(RaiseFeatureLevelCommand{level, {{1, 1}, {2, 1}, {3, 1}}}).status);
+    REQUIRE(cluster.create("two", 1, 2).status);
+    REQUIRE(cluster.create("three", 1, 3).status);
+    const NodeId lost = cluster.at().replicas.back();
+    REQUIRE(cluster.wish(NodeLostCommand{lost, 1, true, {cluster.at().main}}).status);
+    for (const TopicId topic : {1U, 2U})
+      CHECK(holds(cluster.at(topic).eligible, lost) == (level == FeatureLevel::kVersion080));
+  }
+}
+
 TEST_CASE_FIXTURE(ThreeCurrentNodes, "raising the replication factor does not stop writes") {
   set_min_in_sync("default", "3");
   REQUIRE(create("one", 1, 1).status);

@@ -16,9 +16,10 @@ struct Comparison {
     return judge_comparison({.record = record,
                              .others = others,
                              .waited_ms = waited_ms,
-                             .limits = {.online_ms = 3'000, .unknown_ms = 60'000},
+                             .patience_ms = 3'000,
                              .stopped_cleanly = stopped_cleanly,
-                             .is_damaged = is_damaged});
+                             .is_damaged = is_damaged,
+                             .accepts_loss = accepts_loss});
   }
   void fetched(NodeId node, Recency messages, Recency internal) {
     others[node - 2] = {node, messages, internal};
@@ -29,10 +30,11 @@ struct Comparison {
     record.eligible = {2};
     record.find(2)->alive = false;
   }
+  void give_up(NodeId node) { others[node - 2].is_given_up = true; }
 
   ReplicationRecord record = main_core_test::Fixture().record;
   std::vector<ComparedReplica> others{{2}, {3}};
-  bool stopped_cleanly = false, is_damaged = false;
+  bool stopped_cleanly = false, is_damaged = false, accepts_loss = false;
 };
 
 TEST_CASE("a longer log of an earlier epoch is not more recent") {
@@ -68,7 +70,8 @@ TEST_CASE("a damaged log leads only if nothing shows that the main is complete")
   }
   SUBCASE("it is no member") {
     c.leave_one_offline_member();
-    CHECK(c.after(60'000) == Verdict{kServeUnverified, 2});
+    c.give_up(2);
+    CHECK(c.after(3'000) == Verdict{kServeUnverified, 2});
   }
 }
 
@@ -109,25 +112,41 @@ TEST_CASE("a replica that has left the sets cannot confirm the main") {
   Comparison c;
   c.leave_one_offline_member();
   c.fetched(3, kBehind, kEqual);
-  CHECK(c.after(59'999) == Verdict{kWait, 2});
-  CHECK(c.after(60'000) == Verdict{kServeUnverified, 2});
+  SUBCASE("min-in-sync is 2") {}
+  SUBCASE("min-in-sync is 1") { c.record.min_in_sync = 1; }
+  CHECK(c.after(UINT64_MAX) == Verdict{kWait, 2});
 }
 
-TEST_CASE("after the wait, another replica is forced to lead only if it continues both logs") {
+TEST_CASE("if the member is given up, the best remaining log leads") {
   Comparison c;
   c.leave_one_offline_member();
+  SUBCASE("by an operator") { c.give_up(2); }
+  SUBCASE("by unclean-election") { c.accepts_loss = true; }
+  CHECK(c.after(2'999) == Verdict{kWait, 2});  // Node 3 has time to fetch.
+  CHECK(c.after(3'000) == Verdict{kServeUnverified, 2});
   c.fetched(3, kLonger, kEqual);
-  CHECK(c.after(59'999) == Verdict{kWait, 2});
-  CHECK(c.after(60'000) == Verdict{kForceElection, 3});
+  CHECK(c.after(3'000) == Verdict{kForceElection, 3});
+  c.fetched(3, kLaterEpoch, kBehind);
+  CHECK(c.after(3'000) == Verdict{kWait, 3});
   c.fetched(3, kLaterEpoch, kEqual);
-  CHECK(c.after(60'000) == Verdict{kWait, 2});
+  CHECK(c.after(3'000) == Verdict{kForceElection, 3});
+}
+
+TEST_CASE("a main waits for every member that is not given up") {
+  Comparison c;
+  c.record.find(3)->alive = false;
+  c.give_up(3);
+  CHECK(c.after(UINT64_MAX) == Verdict{kWait, 2});
+  c.record.find(2)->alive = false;
+  CHECK(c.after(UINT64_MAX) == Verdict{kWait, 2});
+  c.give_up(2);
+  CHECK(c.after(3'000).kind == kServeUnverified);
 }
 
 TEST_CASE("a main does not wait for an offline member if that cannot protect anything") {
   Comparison c;
   c.leave_one_offline_member();
   SUBCASE("it has stopped cleanly") { c.stopped_cleanly = true; }
-  SUBCASE("min-in-sync is 1") { c.record.min_in_sync = 1; }
   SUBCASE("there is no other member") { c.record.eligible.clear(); }
   CHECK(c.after(0) == Verdict{kServe});
 }
@@ -174,6 +193,23 @@ TEST_CASE("an unconfirmed main adds no replica, which would end the eligibility 
   CHECK(f.proposed().empty());
   f.core().confirm(f.now);
   CHECK(f.proposed() == std::vector<NodeId>{1, 3});
+}
+
+TEST_CASE(
+    "a main commits alone only after it has been confirmed and has released the other member") {
+  main_core_test::Fixture f(2, {1});
+  f.record.min_in_sync = 1;
+  f.record.eligible = {2};
+  f.copy.is_unconfirmed = true;
+  f.core().tick(f.now += 5'000);
+  CHECK(f.proposed().empty());
+  f.core().confirm(f.now);
+  CHECK(f.proposed() == std::vector<NodeId>{1});
+  CHECK(f.copy.committed == 0);
+  f.record.eligible.clear();
+  f.image({1});
+  CHECK(f.copy.committed == 10);
+  CHECK(f.proposed().empty());
 }
 
 }  // namespace andyx::server::comparison_test

@@ -96,6 +96,33 @@ TEST_CASE("who leaves the set too small stays eligible until it is whole again")
   CHECK(record.eligible.empty());
 }
 
+TEST_CASE("only the main's proposal leaves a partition with one member") {
+  ReplicationRecord record = record_of(2);
+  SUBCASE("the follower is lost") { session_lost(record, 2); }
+  SUBCASE("the main is lost") { session_lost(record, 1); }
+  node_registered(record, record.main, 99, true);
+  want_min_in_sync(record, 1);
+  CHECK(record.eligible == Nodes{3 - record.main});
+  REQUIRE(change_in_sync(record,
+                         {record.main, record.main_epoch, record.version, {{record.main, 99}}}));
+  CHECK(record.eligible.empty());
+}
+
+TEST_CASE("below feature level 6, a set of min-in-sync replicas has no eligible ones") {
+  ReplicationRecord record = record_of(2);
+  record.main_releases_eligible = false;
+  session_lost(record, 2);
+  CHECK(record.eligible.empty());
+}
+
+TEST_CASE("replicas that fail together all stay eligible") {
+  ReplicationRecord record = record_of(3);
+  session_lost(record, 1, Nodes{2, 3});
+  session_lost(record, 2, Nodes{3});
+  session_lost(record, 3);
+  CHECK(record.eligible == Nodes{1, 2, 3});
+}
+
 TEST_CASE("a main that restarts goes on under a new epoch only") {
   ReplicationRecord record = record_of(3);
   node_registered(record, 1, 11, true);

@@ -133,10 +133,10 @@ void Cluster::remove_member(Machine& member) {
 }
 
 void Cluster::update_join_lists() {
+  if (members_.size() < 2) return;
   std::vector<net::Address> join;
   for (Machine* member : members_) {
-    if (members_.size() > 1 && member->config().roles != server::kBrokerRole)
-      join.push_back(member->config().listen);
+    if (member->config().roles != server::kBrokerRole) join.push_back(member->config().listen);
   }
   for (Machine* member : members_) member->config().join = join;
 }

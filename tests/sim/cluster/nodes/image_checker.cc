@@ -11,8 +11,6 @@ using server::PartitionRecord;
 // These return the rule that is broken, or null.
 const char* check_partition_record(const server::Image& image, const PartitionRecord& record) {
   if (record.main != 0 && !holds(record.in_sync, record.main)) return "main-not-in-sync";
-  if (record.in_sync.size() >= record.min_in_sync && !record.eligible.empty())
-    return "eligible-while-committing";
   for (const NodeId node : record.in_sync) {
     if (!holds(record.replicas, node) || holds(record.observers, node))
       return "member-without-replica";
@@ -28,7 +26,10 @@ const char* check_partition_change(const PartitionRecord& was, PartitionRecord i
   if (is.main != 0 && is.main != was.main && is.main_epoch == was.main_epoch)
     return "epoch-not-raised";
   if (is.version > was.version + 1) return nullptr;
-  // A restarted main that has waited in vain for an eligible replica can hand over to any longer
+  const bool has_grown = is.main_epoch == was.main_epoch && is.in_sync.size() > was.in_sync.size();
+  if (has_grown && is.in_sync.size() >= was.min_in_sync && !is.eligible.empty())
+    return "eligible-while-committing";
+  // A restarted main whose eligible replicas are given up can hand over to any more recent
   // log. LogChecker verifies that this log has every committed record.
   const bool may_hand_over = was.main != 0 && !was.eligible.empty();
   if (!may_lose && !may_hand_over && is.main != 0 && !holds(was.in_sync, is.main) &&

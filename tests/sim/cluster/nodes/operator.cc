@@ -210,6 +210,10 @@ void Operator::restore_replication_factors() {
 
 void Operator::await_start(const Machine& member) {
   cluster_.await("operator-stuck", [&] {
+    // This stands for the restart of a single node with a join list, which planned runs forbid.
+    Machine& first = *cluster_.members().front();
+    if (first.node() != nullptr && first.node()->config.join.empty())
+      first.node()->config.join = first.config().join;
     return member.node() != nullptr ? "" : fmt::format("node {} does not start", member.id());
   });
 }
@@ -247,7 +251,7 @@ void Operator::drain(const Machine& member) {
   set_draining(id, true);
   const Time began = now();
   cluster_.await("operator-stuck", [&] {
-    if (member.node() == nullptr && now() > began + (90 * kSecond)) stop_awaiting(id);
+    if (member.node() == nullptr && now() > began + (30 * kSecond)) stop_awaiting(id);
     const auto image = cluster_.image();
     // An earlier request that timed out can take effect late.
     restore_replication_factors();
@@ -258,19 +262,18 @@ void Operator::drain(const Machine& member) {
   });
 }
 
-// A restarted main waits without a limit if an incomplete replica has messages of a later epoch.
-// The remedy is a forced election. Only the dead node has lost its disk, so the main is complete.
+// A restarted main can wait for the dead node. The request is repeated as long as it does.
 void Operator::stop_awaiting(NodeId dead) {
   const auto image = cluster_.image();
-  for (const server::Topic& topic : image->topics_by_id) {
-    for (const server::PartitionRecord& record : topic.partitions()) {
-      if (record.main == 0 || !server::holds(record.eligible, dead)) continue;
-      const server::Node* const main = cluster_.machine(record.main).node();
-      if (main != nullptr &&
-          std::ranges::count(main->problems->list(), "replica_awaited", &server::Problem::code) > 0)
-        force_election(topic.name.path(), record.index, record.main);
-    }
-  }
+  const auto awaits_it = [&](const server::PartitionRef& ref) {
+    const server::PartitionRecord& record = image->partition(ref);
+    if (record.main == 0 || !server::holds(record.eligible, dead)) return false;
+    const server::Node* const main = cluster_.machine(record.main).node();
+    return main != nullptr && std::ranges::count(main->problems->list(), "replica_awaited",
+                                                 &server::Problem::code) > 0;
+  };
+  if (std::ranges::any_of(image->loads.replicas_of(dead).list(), awaits_it))
+    static_cast<void>(admin_.node_replace(dead, true));
 }
 
 void Operator::remove(Machine& member) {

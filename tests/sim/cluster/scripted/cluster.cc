@@ -108,6 +108,7 @@ void ScriptedCluster::start(NodeId id) {
   NodeRecord next = member.record;
   ++next.incarnation;
   next.alive = true;
+  next.replaceable = false;
   const bool is_intact = !std::exchange(member.is_wiped, false);
   change_session(id, next, [&](ReplicationRecord& changed) {
     node_registered(changed, id, next.incarnation, is_intact);
@@ -221,7 +222,13 @@ void ScriptedCluster::lose(NodeId id) {
 void ScriptedCluster::find(NodeId id) {
   NodeRecord next = members_.at(id).record;
   next.alive = true;
+  next.replaceable = false;
   change_session(id, next, [&](ReplicationRecord& changed) { session_found(changed, id); });
+}
+
+void ScriptedCluster::give_up(NodeId id) {
+  members_.at(id).record.replaceable = true;
+  publish();
 }
 
 void ScriptedCluster::elect(NodeId id) {

@@ -54,8 +54,9 @@ class ScriptedCluster final : private ReplicationControl {
   ReplicationRecord record() const;
   NodeId main() const { return record().main; }
   const DiscardedRanges& discarded() const { return partitions_.front().discarded; }
-  void lose(NodeId id);  // ends its session, which may elect another main
-  void find(NodeId id);  // restores its session
+  void lose(NodeId id);     // ends its session, which may elect another main
+  void find(NodeId id);     // restores its session
+  void give_up(NodeId id);  // as cluster replace --accept-data-loss does
   void elect(NodeId id);
   void change(const std::function<void(PartitionRecord&)>& edit, std::uint32_t index = 0);
   void add_partitions(const std::vector<Copies>& partitions);
