@@ -91,7 +91,8 @@ type core struct {
 	closing    *Error
 	goroutines sync.WaitGroup // added to on the loop
 
-	keys keyTopics
+	keys  keyTopics
+	clock clusterClock
 }
 
 func (c *core) logger() *slog.Logger { return orDefault(c.options.Logger, slog.Default()) }

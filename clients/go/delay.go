@@ -1,12 +1,10 @@
 package andyx
 
-import "time"
-
 // minPlausibleTimeUs is the start of the year 2001. A current time in seconds or milliseconds is far below it.
 const minPlausibleTimeUs = 978_307_200_000_000
 
 // applyDelay replaces a message's Delay with the corresponding DeliverAtUs.
-func (m *OutMessage) applyDelay() *Error {
+func (m *OutMessage) applyDelay(clock *clusterClock) *Error {
 	switch {
 	case m.Delay == 0:
 		return nil
@@ -15,7 +13,7 @@ func (m *OutMessage) applyDelay() *Error {
 	case m.DeliverAtUs != 0:
 		return fail(ErrBadArgument, "a message cannot have both Delay and DeliverAtUs").withRemedy("Set only one of them.")
 	}
-	m.DeliverAtUs, m.Delay = time.Now().UnixMicro()+m.Delay.Microseconds(), 0
+	m.DeliverAtUs, m.Delay = clock.nowUs()+m.Delay.Microseconds(), 0
 	return nil
 }
 

@@ -63,12 +63,12 @@ func (a *Admin) CancelMessage(ctx context.Context, topic string, partition uint3
 }
 
 // applyTTL gives the message a new slice of headers, in which its expiry time replaces any earlier one.
-func (m *OutMessage) applyTTL() *Error {
+func (m *OutMessage) applyTTL(clock *clusterClock) *Error {
 	ttlMs, err := spanMs("TTL", m.TTL)
 	if err != nil {
 		return err
 	}
-	expiresMs := max(time.Now().UnixMicro(), m.DeliverAtUs)/1000 + ttlMs
+	expiresMs := max(clock.nowUs(), m.DeliverAtUs)/1000 + ttlMs
 	headers := make([]Header, 0, len(m.Headers)+1)
 	for _, header := range m.Headers {
 		if header.Name != expiresHeader {

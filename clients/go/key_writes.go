@@ -257,7 +257,7 @@ func (k *Keys) prepareWrite(call *keyCall, messages []KeyWrite, options KeyWrite
 		if m.MessageID != nil && topic.DedupWindowMs == 0 && k.warnedOfIDs.CompareAndSwap(false, true) {
 			k.router.core.warnOfIgnoredIDs(k.router.path)
 		}
-		if err := addMessage(builder, topic, m); err != nil {
+		if err := addMessage(builder, topic, m, &k.router.core.clock); err != nil {
 			return nil, err
 		}
 	}
@@ -273,12 +273,12 @@ func (k *Keys) prepareWrite(call *keyCall, messages []KeyWrite, options KeyWrite
 }
 
 // addMessage checks a message against the topic's limits, and appends it to a batch.
-func addMessage(builder *batch.Builder, topic *wire.TopicMetadata, m OutMessage) *Error {
-	if err := m.applyDelay(); err != nil {
+func addMessage(builder *batch.Builder, topic *wire.TopicMetadata, m OutMessage, clock *clusterClock) *Error {
+	if err := m.applyDelay(clock); err != nil {
 		return err
 	}
 	if m.TTL != 0 {
-		if err := m.applyTTL(); err != nil {
+		if err := m.applyTTL(clock); err != nil {
 			return err
 		}
 	}

@@ -82,6 +82,8 @@ type link struct {
 
 	renewal     *timer // of the proof of who speaks
 	looks       *timer
+	pingID      uint64 // of the last ping
+	pingSent    clockReading
 	pingEveryMs int64
 	lookEveryMs int64
 	pingedMs    int64
@@ -251,6 +253,7 @@ func (l *link) open(ctx context.Context, clusterID string) (*conn, *wire.HelloRe
 		id++
 		return c.ask(id, request)
 	}
+	sent := readClocks()
 	reply, err := ask(wire.Ask(protocol.BodyHello, protocolVersion, protocolVersion, options.Name, Version, clusterID,
 		nil, nil, nil, nil, options.FrontDoor || l.core.byPath))
 	if err != nil {
@@ -266,6 +269,7 @@ func (l *link) open(ctx context.Context, clusterID string) (*conn, *wire.HelloRe
 	if err := checkServerVersion(hello.ServerVersion); err != nil {
 		return refuse(err)
 	}
+	l.core.clock.learn(hello.ClusterTimeUs, sent, readClocks())
 	// At the path of a socket its owner speaks.
 	if !isPath(l.address) {
 		if c.expiresUs, err = l.prove(ask); err != nil {
@@ -499,7 +503,10 @@ func (l *link) lostInSilence(ms int64) {
 // A sign of life.
 func (l *link) ping() {
 	l.pingedMs = l.core.loop.now()
-	l.tell(wire.Ask(protocol.BodyPing))
+	if l.up() {
+		l.pingID, l.pingSent = l.newID(), readClocks()
+		l.conn.send(wire.Ask(protocol.BodyPing).Encode(l.pingID))
+	}
 }
 
 // ---- Requests ----
@@ -586,6 +593,9 @@ func (l *link) receive(attempt uint64, frame wire.Frame) {
 	}
 	call, ok := l.calls[frame.ID]
 	if !ok {
+		if pong, is := frame.Body.(*wire.Pong); is && frame.ID == l.pingID {
+			l.core.clock.learn(pong.ClusterTimeUs, l.pingSent, readClocks())
+		}
 		return
 	}
 	delete(l.calls, frame.ID)

@@ -118,7 +118,7 @@ func (s *outputSet) add(call *keyCall, source uint32, messages []OutMessage) *Er
 		if builders[partition] == nil {
 			builders[partition] = &batch.Builder{}
 		}
-		if err := addMessage(builders[partition], topic, m); err != nil {
+		if err := addMessage(builders[partition], topic, m, &call.router.core.clock); err != nil {
 			return err
 		}
 	}

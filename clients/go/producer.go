@@ -516,13 +516,13 @@ func (p *producerImpl) add(ctx context.Context, m *OutMessage, done func(Deliver
 		p.core.warnOfIgnoredIDs(p.topic)
 	}
 	if m.Delay != 0 || m.DeliverAtUs != 0 {
-		if err := m.applyDelay(); err != nil {
+		if err := m.applyDelay(&p.core.clock); err != nil {
 			return err
 		}
 		p.warnOfTimeUnit(m.DeliverAtUs)
 	}
 	if m.TTL != 0 {
-		if err := m.applyTTL(); err != nil {
+		if err := m.applyTTL(&p.core.clock); err != nil {
 			return err
 		}
 	}

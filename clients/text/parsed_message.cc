@@ -4,6 +4,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "clients/text/cluster_time.h"
 #include "clients/text/time_text.h"
 #include "protocol/base/key_limits.h"
 #include "protocol/base/limits.h"
@@ -87,7 +88,7 @@ Result<TimeUs> find_time(const ParsedJson& object, const std::string& name) {
   if (!found->is_string())
     return unfit_line("\"" + name + "\" must be a string that contains a time");
   const auto parse = name == "time" ? tools::parse_message_time : tools::parse_time;
-  auto time = parse(found->get_ref<const std::string&>(), net::wall_time_us());
+  auto time = parse(found->get_ref<const std::string&>(), tools::cluster_time_us());
   if (!time) time.error().message = "\"" + name + "\": " + time.error().message;
   return time;
 }

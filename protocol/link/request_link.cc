@@ -128,11 +128,13 @@ void RequestLink::look_every(std::uint64_t ms) {
 }
 
 // No sign of what the link is used for: sent_since_look_ stays as it is.
-void RequestLink::send_ping() {
-  connection_->send(writer_.write(new_id(), [](flatbuffers::FlatBufferBuilder& builder) {
+std::uint64_t RequestLink::send_ping() {
+  const std::uint64_t id = new_id();
+  connection_->send(writer_.write(id, [](flatbuffers::FlatBufferBuilder& builder) {
     return frame::Body{static_cast<std::uint8_t>(protocol::Body::Ping),
                        protocol::CreatePing(builder).Union()};
   }));
+  return id;
 }
 
 // ---- Closing ----
@@ -296,7 +298,11 @@ void RequestLink::on_stream_error(FrameConnection& connection, const Error& erro
 
 void RequestLink::answered(ReplyFrame frame) {
   const auto found = calls_.find(frame.frame->correlation_id());
-  if (found == calls_.end() || found->second.unsent) return;  // a pong, or nothing that was asked
+  if (found == calls_.end() || found->second.unsent) {
+    if (const auto* pong = frame.frame->body_as_Pong())
+      ponged(frame.frame->correlation_id(), *pong);
+    return;
+  }
   auto on_reply = std::move(found->second.on_reply);
   if (found->second.deadline_ms != 0) deadlines_.erase({found->second.deadline_ms, found->first});
   --in_flight_;

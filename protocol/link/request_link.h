@@ -62,6 +62,8 @@ class RequestLink : private FrameHandler {
   virtual void look(bool received, bool sent) = 0;
   // A frame that nobody asked for.
   virtual void pushed(ReplyFrame frame) = 0;
+  // The response to a ping of send_ping().
+  virtual void ponged(std::uint64_t /*id*/, const protocol::Pong& /*pong*/) {}
   // Of a request that was open when the link went down or ended.
   virtual ReplyError error_of_open(const Error& reason, bool was_sent) const = 0;
   // It was up and is not any more, or an attempt to connect has failed. Open requests are answered.
@@ -77,7 +79,7 @@ class RequestLink : private FrameHandler {
   void forget_failures() { failures_ = 0; }
   void set_address(net::Address address) { address_ = std::move(address); }  // of the next attempt
   void look_every(std::uint64_t ms);                                         // while up
-  void send_ping();                                                          // while up
+  std::uint64_t send_ping();  // while up; returns its id
   void lost(Error reason);
   void lost_in_silence(std::uint64_t silent_ms);
   void rest();  // closes, without telling

@@ -109,8 +109,12 @@ std::expected<void, AppendRefusal> check(CoreLoop& here, const std::shared_ptr<c
     return fits;
   if (auto valid = request.header.is_kafka() ? check_kafka_delays(request, topic.get())
                                              : check_native_messages(request, topic.get());
-      !valid)
-    return valid;
+      !valid) {
+    // The rejection is final, so it must not be due to this node's clock.
+    const Status undisputed = here.node().clock.check_undisputed();
+    if (undisputed) return valid;
+    return refused(undisputed.error());
+  }
   if (request.acks > protocol::Acks::MAX)
     return refused({.code = ErrorCode::kBadArgument,
                     .message = "the value of acks is unknown",

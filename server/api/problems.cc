@@ -167,6 +167,8 @@ void mute_problem(Admitted<Action::kProblemMute> admitted, MuteRequest request, 
   const Status checked = check_mute(request);
   ANDYX_TRY_DONE(done, checked);
   CoreLoop& here = admitted.loop();
+  const Status timed = here.node().clock.check_confirmed();
+  ANDYX_TRY_DONE(done, timed);
   const TimeUs until_us =
       request.duration_ms == 0
           ? 0

@@ -477,6 +477,11 @@ void alter_subscription(Admitted<Action::kSubscriptionAlter> admitted,
             " is a Kafka consumer group, which has no filter or delivery settings, and cannot be paused",
         "Configure or stop its consumers instead, or use a share group or a native subscription."));
   }
+  if (const TimeUs until_us = alteration.delivery.paused_until_us;
+      until_us > 0 && until_us != kUntilResumed) {
+    if (const Status timed = admitted.loop().node().clock.check_confirmed(); !timed)
+      return done(std::unexpected(timed.error()));
+  }
   const bool is_share = is_share_group(admitted.resource().name);
   if (is_share && alters_group_settings(alteration)) {
     return done(fail(

@@ -5,6 +5,7 @@
 #include <unordered_set>
 
 #include "protocol/base/try.h"
+#include "protocol/net/environment.h"
 #include "raft/store/store_directory.h"
 #include "server/app/raft_directory.h"
 #include "server/base/log.h"
@@ -99,11 +100,15 @@ Status write_starts(storage::StorageShard& shard, std::span<const std::uint64_t>
                                 bytes(starts.last(std::min(starts.size(), kMaxStarts)))}});
 }
 
-Result<std::uint64_t> next_incarnation(storage::StorageShard& shard, TimeUs now_us) {
+Result<std::uint64_t> next_incarnation(storage::StorageShard& shard, TimeUs now_us,
+                                       std::uint64_t registered) {
+  // While the clock is behind, copies of a directory would otherwise get the same number.
+  constexpr std::uint64_t kMaxRandomStep = std::uint64_t{1} << 24U;
   auto starts = read_starts(shard);
   if (!starts) return std::unexpected(starts.error());
   const auto now = static_cast<std::uint64_t>(std::max<TimeUs>(now_us, 1));
-  starts->push_back(starts->empty() ? now : std::max(now, starts->back() + 1));
+  const std::uint64_t last = std::max(registered, starts->empty() ? 0 : starts->back());
+  starts->push_back(now > last ? now : last + 1 + (net::environment().random() % kMaxRandomStep));
   if (auto written = write_starts(shard, *starts); !written)
     return std::unexpected(written.error());
   return starts->back();

@@ -24,10 +24,11 @@ Status restore_identity(storage::StorageShard& shard, const std::string& data_di
 // The id of this data directory, made at its first start. Blocks until it is durable.
 Result<Uuid> disk_id_of(storage::StorageShard& shard);
 
-// Of this start: microseconds of the wall clock, but above those of every start before, also where
-// that clock was set back meanwhile: the cluster refuses a life that is not newer than the one it
-// knows. Blocks until it is durable.
-Result<std::uint64_t> next_incarnation(storage::StorageShard& shard, TimeUs now_us);
+// Returns the incarnation of this start, which is normally the wall clock in microseconds. It
+// always exceeds those of the directory's earlier starts, and `registered`, the highest that the
+// cluster is known to have for this node. Blocks until it is durable.
+Result<std::uint64_t> next_incarnation(storage::StorageShard& shard, TimeUs now_us,
+                                       std::uint64_t registered);
 
 // The incarnations of the directory's latest starts, oldest first. Writing blocks until they are
 // durable.

@@ -69,8 +69,11 @@ class Server {
   Result<Joined> join(std::vector<net::Address> addresses, const NodeSpec& node);
   std::vector<net::Address> known_addresses() const;
   void meet_known_peers();
+  // `outdated_by` is an incarnation that an earlier attempt has found in the cluster.
   static Result<std::unique_ptr<Server>> start_once(Config config,
-                                                    std::shared_ptr<NodeStorage> storage);
+                                                    std::shared_ptr<NodeStorage> storage,
+                                                    std::uint64_t outdated_by = 0);
+  std::uint64_t find_later_incarnation(const Error& rejection);
   Status find_kept_logs();
   Status create_loops();
   Status start_loops();
@@ -84,6 +87,7 @@ class Server {
 
   const std::shared_ptr<NodeStorage> storage_;
   Node node_;
+  std::uint64_t outdated_by_ = 0;                       // as in start_once()
   std::optional<net::AddressClaim> claim_, tls_claim_;  // as long as the loops may listen
   std::vector<net::AddressClaim> kafka_claims_;
   std::unique_ptr<HealthListener> health_;  // null if HTTP is off

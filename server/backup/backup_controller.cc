@@ -216,6 +216,7 @@ net::Instant BackupController::attempt(bool is_urgent, bool takes_over) {
 
 // After a failure of the store, the term is loaded again, because a write may have taken effect.
 Result<BackupId> BackupController::back_up(bool is_urgent, bool takes_over) {
+  ANDYX_TRY(node_.clock.check_undisputed());  // A restore selects a backup by its time.
   PatientStore store(store_, job_patience([this] { return is_leading(); }));
   if (takes_over || (term_ && !check_owner(store, term_->owner.number, term_->owner.cluster)))
     term_.reset();

@@ -8,14 +8,6 @@ namespace {
 
 constexpr std::uint32_t kProbeTimeoutMs = 1'000;
 
-// A hello with this id is never rejected as a duplicate or an outdated incarnation.
-NodeLinksOptions for_probes(NodeLinksOptions options) {
-  options.self = std::numeric_limits<NodeId>::max();
-  options.metadata_group = {};
-  options.probe = true;
-  return options;
-}
-
 frame::Body write_ping(flatbuffers::FlatBufferBuilder& builder) {
   return {static_cast<std::uint8_t>(protocol::Body::Ping), protocol::CreatePing(builder).Union()};
 }
@@ -27,6 +19,14 @@ void note_probe_error(Sighting& sighting, const Error& error) {
 }
 
 }  // namespace
+
+// A hello with this id is never rejected as a duplicate or an outdated incarnation.
+NodeLinksOptions for_probes(NodeLinksOptions options) {
+  options.self = std::numeric_limits<NodeId>::max();
+  options.metadata_group = {};
+  options.probe = true;
+  return options;
+}
 
 struct Prober::Round {
   std::weak_ptr<bool> alive;

@@ -11,6 +11,9 @@
 
 namespace andyx::server {
 
+// Returns the options of links that carry only pings and probes, which a starting node accepts too.
+NodeLinksOptions for_probes(NodeLinksOptions options);
+
 class Prober {
  public:
   // Uses the TLS settings and credentials of `options`.

@@ -55,6 +55,8 @@ struct ControllerOptions {
   // joins a cluster).
   Uuid bootstrap_cluster;
   ControllerPeer* peer = nullptr;  // outlives the controller; null: there are no other nodes
+  // Fails while this node's clock is unconfirmed. It is called on the control loop.
+  std::function<Status()> check_clock = [] { return Status{}; };
   std::uint32_t ttl_ms = 10'000;
   std::uint32_t max_pending = limits::kMaxPendingProposals;
   // How long what is proposed waits for a node that leads, and to be known here; then the last

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "protocol/base/limits.h"
+#include "server/core/metadata/timed_commands.h"
 #include "server/metadata/snapshot.h"
 
 namespace andyx::server {
@@ -100,12 +101,18 @@ void Controller::Shell::propose_on_loop(Uuid command_id, Wish wish, Open open, b
   const std::uint64_t ticket = next_ticket_++;
   open_.emplace(ticket, std::move(open));
   if (lasting) relay_.never_give_up(ticket);
-  submit({ticket, command_id, net::wall_time_us(), std::move(wish), decided_in});
+  submit({ticket, command_id, 0, std::move(wish), decided_in});
   act();
 }
 
-// Passes the proposal to the core, unless it is a removal that the guard delays or rejects.
+// Passes the proposal to the core with the present time, unless it has to wait for the clock, or is
+// a removal that the guard delays or rejects.
 void Controller::Shell::submit(Proposal proposal) {
+  if (Status confirmed = options_.check_clock();
+      !confirmed && core_.leader().here && !stopping_ &&
+      needs_confirmed_time(*core_.image(), proposal.wish))
+    return await_clock(std::move(proposal), std::move(confirmed.error()));
+  proposal.time_us = net::wall_time_us();
   if (proposal.wish.holds<CatchUpProposal>() && core_.leader().here && !stopping_) {
     next_catch_ups_.push_back(std::move(proposal));
     return read_committed_tail();
@@ -119,6 +126,18 @@ void Controller::Shell::submit(Proposal proposal) {
     return relay_.hand_on(std::move(proposal), loop_.now_ms());
   relay_.forget(proposal.ticket);
   complete({.ticket = proposal.ticket, .status = std::move(allowed), .image = core_.image()});
+}
+
+// The relay of the proposing node retries it, and reports the reason if it gives up.
+void Controller::Shell::await_clock(Proposal proposal, Error unconfirmed) {
+  unconfirmed.code = ErrorCode::kNoController;
+  unconfirmed.message.insert(0, "the controller, node " + std::to_string(options_.node.node_id) +
+                                    ", cannot store the time of this change: ");
+  if (!open_.at(proposal.ticket).passed_on)
+    return relay_.hand_on(std::move(proposal), loop_.now_ms(), std::move(unconfirmed));
+  complete({.ticket = proposal.ticket,
+            .status = std::unexpected(std::move(unconfirmed)),
+            .image = core_.image()});
 }
 
 // A controller that was cut off or paused may have been replaced without knowing it, so only the

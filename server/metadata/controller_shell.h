@@ -46,6 +46,7 @@ struct Controller::Shell {
                        ControllerEpoch decided_in = 0);
   void propose_for(const Uuid& command_id, Wish wish, AnswerDone done);
   void submit(Proposal proposal);
+  void await_clock(Proposal proposal, Error unconfirmed);
   void read_committed_tail();
   void committed_tail_read(const Result<Position>& tail);
   Error not_leading() const;

@@ -73,13 +73,14 @@ void ProposalRelay::forget(std::uint64_t ticket) {
   if (const auto at = open_.find(ticket); at != open_.end()) close(at);
 }
 
-void ProposalRelay::hand_on(Proposal proposal, std::uint64_t now_ms) {
+void ProposalRelay::hand_on(Proposal proposal, std::uint64_t now_ms, std::optional<Error> reason) {
   const std::uint64_t ticket = proposal.ticket;
   const auto [at, is_new] = open_.try_emplace(ticket);
   Open& open = at->second;
   unlist(ticket, open);
   open.state = State::kWaiting;
   open.proposal = std::move(proposal);
+  if (reason) open.last_error = std::move(reason);
   open.next_try_ms = is_new ? now_ms : now_ms + retry_ms_;  // again: the core could not, either
   if (is_new) {
     const bool lasting = std::erase(lasting_, ticket) != 0;

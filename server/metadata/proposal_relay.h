@@ -36,7 +36,8 @@ class ProposalRelay {
 
   // Before it is handed on: goes on until it is stopped.
   void never_give_up(std::uint64_t ticket) { lasting_.push_back(ticket); }
-  void hand_on(Proposal proposal, std::uint64_t now_ms);
+  // `reason` is reported if the proposal is given up.
+  void hand_on(Proposal proposal, std::uint64_t now_ms, std::optional<Error> reason = {});
   void forget(std::uint64_t ticket);  // completed without the relay
   void on_answer(std::uint64_t ticket, Result<ProposalAnswer> answer, std::uint64_t now_ms);
   // All that waits is tried at once.

@@ -133,11 +133,11 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
     auto version = builder.CreateString(ANDYX_VERSION);
     auto cluster_id = builder.CreateString(cluster);
     const std::uint64_t takes_secret = node.config.access.cluster_secret.empty() ? 0 : kTakesSecret;
-    return protocol::CreateHelloReply(builder, frame::kProtocolVersion, version, cluster_id,
-                                      node.config.node_id, node.incarnation, limits::kMaxFrameBytes,
-                                      static_cast<std::uint32_t>(node.config.max_message_bytes),
-                                      node.config.idle_timeout_ms, relayed,
-                                      kCurrentAbilities | takes_secret);
+    return protocol::CreateHelloReply(
+        builder, frame::kProtocolVersion, version, cluster_id, node.config.node_id,
+        node.incarnation, limits::kMaxFrameBytes,
+        static_cast<std::uint32_t>(node.config.max_message_bytes), node.config.idle_timeout_ms,
+        relayed, kCurrentAbilities | takes_secret, cluster_time_us(node.clock));
   });
 }
 
@@ -148,7 +148,8 @@ void handle(Admitted<Action::kPing> admitted, const protocol::Ping& ping, Reply 
       introductions->pings().note(session.node_id(), net::boottime_ms());
   }
   reply.body(protocol::Body::Pong, [&](flatbuffers::FlatBufferBuilder& builder) {
-    return make_pong(builder, ping, admitted.session().node_id() != 0);
+    return make_pong(builder, ping, admitted.session().node_id() != 0,
+                     admitted.session().loop().node().clock);
   });
 }
 

@@ -73,8 +73,9 @@ class StartingDoor::Caller final : public link::FrameHandler {
     }
     if (const auto* piece = root.body_as_Authenticate()) return authenticate(root, *piece);
     if (const auto* ping = root.body_as_Ping()) {
-      return respond(root, protocol::Body::Pong,
-                     [ping](auto& builder) { return make_pong(builder, *ping, true); });
+      return respond(root, protocol::Body::Pong, [&](auto& builder) {
+        return make_pong(builder, *ping, true, door_.node_.clock);
+      });
     }
     const auto* probe = root.body_as_NodeProbe();
     if (probe == nullptr)

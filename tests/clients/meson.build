@@ -5,6 +5,7 @@ clients_test_sources = files(
   'connection_test.cc',
   'consumer_partitions_test.cc',
   'consumer_test.cc',
+  'cluster_clock_test.cc',
   'cluster_test.cc',
   'consumer_cluster_test.cc',
   'descriptor_test.cc',

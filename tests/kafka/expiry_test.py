@@ -247,7 +247,7 @@ def test_messages_expire_during_a_pause(shifted: Shifted, topic: str, options: s
     settings = "--max-age", "9s", "--dead-letter-expired", "--where", "n > 0", "--type", *options.split()
     clock.set_ahead(HOUR_S)  # The test controls when the messages expire, but the checks stay frequent.
     node.cli("produce", topic, "--key", "k", stdin="".join(f'{{"n":{number % 4}}}\n' for number in range(1, 401)))
-    node.cli("produce", topic, "--deliver-at", "+3h", stdin='{"n":1}\n' * 2)
+    node.cli("produce", topic, "--deliver-at", "+2h", stdin='{"n":1}\n' * 2)
     clock.set_ahead(0)
     node.cli("subscription", "create", topic, "s", "--from", "earliest", *settings)
     cancel(node, topic, [400])

@@ -1,8 +1,10 @@
 """Wrong clocks, long stops and restored backups do no lasting damage."""
 
+import json
 import shutil
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -95,6 +97,65 @@ def test_the_majority_outvotes_a_wrong_clock(new_cluster: Callable[..., Cluster]
     wait_for(lambda: start_of(main, topic) == 3, "retention by the new time")
     wait_for(lambda: metrics(main, "andyx_clock_error_seconds") == [0], "the end of the warning")
     await_cleared(other, "wrong_clock")
+
+
+@pytest.mark.failover
+def test_two_nodes_whose_clocks_disagree_store_no_time(new_cluster: Callable[..., Cluster], tmp_path: Path, topic: str) -> None:
+    cluster = new_cluster()
+    wrong, right, late = cluster
+    clock = Clock(tmp_path / "clock", wrong)
+    cluster.start()
+    cluster.create_topic(topic, 1, "--retention", "7d")
+    right.cli("produce", topic, "before")
+    for node in cluster:
+        node.kill()
+    clock.set_ahead(-365 * DAY_S)
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(Node.start, (wrong, right)))
+    for node in wrong, right:
+        await_problem(right, "clock_unconfirmed", nodes=[node.id])
+    assert "clock" in right.try_cli("topic", "create", "new").stderr
+    assert right.try_cli("--timeout", "2s", "produce", topic, "rejected").returncode != 0
+    late.start()
+    await_cleared(right, "clock_unconfirmed")
+    cluster.settle()
+    cluster.elect(topic, wrong)
+    wrong.cli("produce", topic, "after")
+    assert right.cli("read", topic).split() == ["before", "after"]
+    assert right.cli("read", topic, "--from", "-1d").split() == ["before", "after"]
+
+
+@pytest.mark.failover
+def test_a_node_is_replaced_after_its_clock_was_ahead(new_cluster: Callable[..., Cluster], tmp_path: Path, topic: str) -> None:
+    cluster = new_cluster()
+    node = cluster[3]
+    clock = Clock(tmp_path / "clock", node)
+    clock.set_ahead(8 * HOUR_S)
+    cluster.start()
+    cluster.create_topic(topic, 1)
+    node.stop()
+    shutil.rmtree(node.data)
+    clock.set_ahead(0)
+    node.start()
+    cluster.settle()
+    assert "higher incarnation" in node.log()
+
+
+@pytest.mark.parametrize("server_ahead_s", [-HOUR_S, HOUR_S])
+def test_durations_are_added_to_the_time_of_the_server(shifted: Shifted, topic: str, server_ahead_s: int) -> None:
+    node, clock = shifted
+    clock.set_ahead(server_ahead_s)
+    node.cli("produce", topic, "option", "--deliver-at", "+30m", "--ttl", "10m")
+    node.cli("produce", topic, "--input", "json", stdin='{"payload": "line", "deliver_at": "+30m", "ttl_ms": 600000}')
+    node.cli("produce", topic, "undelayed", "--ttl", "40m")
+    with node.client() as client, client.producer(topic) as producer:
+        producer.send(b"delayed", delay_ms=1_800_000, ttl_ms=600_000)
+        producer.send(b"expiring", ttl_ms=2_400_000)
+    messages = [json.loads(line) for line in node.cli("--output", "json", "read", topic).splitlines()]
+    assert len(messages) == 5
+    for message in messages:
+        left_s = int(message["headers"]["andyx-expires"]) / 1000 - time.time() - server_ahead_s
+        assert 30 * 60 < left_s <= 40 * 60, message
 
 
 def test_offsets_get_a_grace_period_after_a_long_stop(shifted: Shifted, topic: str, group: str) -> None:

@@ -124,6 +124,7 @@ core_suites = {
     'core/cluster/lease_test.cc',
     'core/cluster/node_in_sync_test.cc',
     'core/cluster/voters_test.cc',
+    'core/cluster/voter_wait_test.cc',
     'core/cluster/whereabouts_test.cc',
     'core/cluster/zone_voters_test.cc',
     'core/cluster/zones_test.cc',

@@ -554,7 +554,21 @@ std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char*
   tools::print_warnings(app, warnings);
   if (const auto ended = table.profiles.run(app, arguments.global.output)) return *ended;
   arguments.command = *table.values.chosen;
+  arguments.words.assign(argv, argv + argc);
   return arguments;
+}
+
+Command with_cluster_times(const Arguments& arguments) {
+  CommandTable table;
+  std::vector<const char*> argv;
+  argv.reserve(arguments.words.size());
+  for (const std::string& word : arguments.words) argv.push_back(word.c_str());
+  try {
+    parse_command_line(table.app, static_cast<int>(argv.size()), argv.data());
+  } catch (const CLI::ParseError&) {
+    return arguments.command;  // A time would be before 1970.
+  }
+  return *table.values.chosen;
 }
 
 void inspect_commands(const std::function<void(CLI::App&)>& inspect) {

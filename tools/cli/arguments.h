@@ -171,10 +171,15 @@ struct Command
 struct Arguments {
   GlobalOptions global;
   Command command;
+  std::vector<std::string> words{};  // the command line, from the program's name on
 };
 
 // Prints help and version to stdout, what is wrong to stderr; then the status says how to exit.
 std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char* const* argv);
+
+// Returns the command with its relative times added to tools::cluster_time_us(), which is unknown
+// at the first parse.
+Command with_cluster_times(const Arguments& arguments);
 
 // Calls `inspect` with the table of all commands and options, which exists only during the call.
 void inspect_commands(const std::function<void(CLI::App&)>& inspect);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "clients/text/cluster_time.h"
 #include "protocol/base/try.h"
 #include "protocol/net/loop.h"
 #include "protocol/text/json_path.h"
@@ -237,7 +238,7 @@ Status ProduceInput::take_apart(std::string_view text, client::OutMessage& messa
   message.time_us = parsed_.time_us;
   message.ttl_ms = command_.ttl_ms.value_or(parsed_.ttl_ms);
   // What was due when the dump was made is due at once.
-  if (!command_.deliver_at && parsed_.deliver_at_us > net::wall_time_us())
+  if (!command_.deliver_at && parsed_.deliver_at_us > tools::cluster_time_us())
     message.deliver_at_us = parsed_.deliver_at_us;
   headers_.clear();
   for (const auto& [name, value] : parsed_.headers) headers_.push_back({name, view_or_null(value)});

@@ -8,6 +8,7 @@
 #include <thread>
 #include <utility>
 
+#include "clients/text/cluster_time.h"
 #include "clients/text/show_text.h"
 #include "protocol/base/try.h"
 #include "protocol/net/loop.h"
@@ -174,7 +175,7 @@ class Reading {
   }
 
   bool until_has_passed() const {
-    return command_.until && net::wall_time_us() - kUntilGraceUs >= *command_.until;
+    return command_.until && tools::cluster_time_us() - kUntilGraceUs >= *command_.until;
   }
 
   // Leaves only the messages before --until to be read.
@@ -593,7 +594,7 @@ class Reading {
   std::uint64_t total_ = 0;     // how far they have to move
   std::uint64_t read_messages_ = 0, read_bytes_ = 0;
   std::uint64_t progress_ms_ = 0;
-  const TimeUs started_us_ = net::wall_time_us();
+  const TimeUs started_us_ = tools::cluster_time_us();
   std::uint64_t failover_deadline_ms_ = 0;  // 0: no partition has been waited for yet
   std::uint64_t recheck_ms_ = 0;
   bool idle_ = false;

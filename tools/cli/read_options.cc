@@ -1,5 +1,6 @@
 #include "tools/cli/read_options.h"
 
+#include "clients/text/cluster_time.h"
 #include "tools/cli/print_options.h"
 #include "tools/common/options.h"
 
@@ -58,7 +59,7 @@ void add_filter_options(CLI::App& app, tools::FilterOptions& filter) {
 
 void add_read_start(CLI::App& app, Read& read) {
   const auto set_start = [&read](const CLI::results_t& words) {
-    const auto start = tools::parse_start(words.back(), net::wall_time_us());
+    const auto start = tools::parse_start(words.back(), tools::cluster_time_us());
     if (!start) throw CLI::ValidationError("--from", start.error().message);
     if (start->kind == client::Start::Kind::kOffset)
       read.offset = static_cast<Offset>(start->value);

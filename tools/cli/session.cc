@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <type_traits>
 
+#include "clients/cpp/src/inner_client.h"
+#include "clients/text/cluster_time.h"
 #include "protocol/base/names.h"
 #include "tools/cli/mirror/commands.h"
 #include "tools/cli/produce_command.h"
@@ -145,7 +147,12 @@ tools::ExitStatus run(const Arguments& arguments) {
                        with_login_remedy(with_read_only_remedy(client.error()), anonymous));
     return tools::exit_status_of_start(client.error());
   }
-  return run_connected(arguments, std::move(*client), anonymous, std::move(client_options));
+  tools::connected_clock() = client::InnerClient::clock(*client);
+  Arguments timed = arguments;
+  if (const auto now = client::ClusterClock::read();
+      tools::connected_clock()->now_us(now) != now.wall_us)
+    timed.command = with_cluster_times(arguments);
+  return run_connected(timed, std::move(*client), anonymous, std::move(client_options));
 }
 
 }  // namespace andyx::cli

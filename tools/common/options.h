@@ -18,6 +18,7 @@
 
 #include "andyx/client.h"
 #include "clients/text/choices.h"
+#include "clients/text/cluster_time.h"
 #include "clients/text/time_text.h"
 #include "protocol/base/command_line.h"
 #include "protocol/base/size_text.h"
@@ -114,7 +115,7 @@ CLI::Option* add_parsed(CLI::App& app, const std::string& name, std::optional<Va
                         Result<Value> (*parse)(std::string_view, TimeUs), const std::string& type,
                         const std::string& what) {
   const auto set = [&target, parse, name](const CLI::results_t& words) {
-    const Result<Value> value = parse(words.back(), net::wall_time_us());
+    const Result<Value> value = parse(words.back(), cluster_time_us());
     if (!value) throw CLI::ValidationError(name, value.error().message);
     target = *value;
     return true;

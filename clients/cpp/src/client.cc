@@ -133,6 +133,7 @@ Result<std::shared_ptr<ClientImpl>> ClientImpl::start(const ClientOptions& optio
                                      // sockets from their shared epoll set.
                                      if (!client->inherited()) delete client;
                                    });
+  cluster->link.clock = impl->clock_;
   impl->claims_jobs_ = !cluster->link.open;
   cluster->on_warning = [client = impl.get()](const Warning& warning) { client->warn(warning); };
   impl->cluster_ = std::make_unique<Cluster>(*impl->loop_, std::move(*cluster));

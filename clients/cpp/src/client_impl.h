@@ -43,6 +43,7 @@ class ClientImpl {
   net::Loop& loop() { return *loop_; }
   Cluster& cluster() { return *cluster_; }
   RecentTopic& recent_topic() { return recent_topic_; }
+  const std::shared_ptr<ClusterClock>& clock() const { return clock_; }  // any thread
   KeyRouter& key_router() { return *key_router_; }
   bool is_closing() const { return closing_; }
   bool on_thread() const { return thread_id_ == net::current_thread(); }
@@ -107,6 +108,7 @@ class ClientImpl {
   const ClientOptions options_;
   const ForkGuard fork_guard_;
   std::unique_ptr<net::Loop> loop_;
+  const std::shared_ptr<ClusterClock> clock_ = std::make_shared<ClusterClock>();
   std::unique_ptr<Cluster> cluster_;
   RecentTopic recent_topic_;
   std::unique_ptr<KeyRouter> key_router_;

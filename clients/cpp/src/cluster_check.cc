@@ -12,6 +12,7 @@ ClusterCheck::ClusterCheck(net::Loop& loop, LinkOptions options, net::Address co
       connected_(std::move(connected)),
       deadline_(loop.timer()) {
   options_.credentials = nullptr;
+  options_.clock = nullptr;  // These servers may belong to another cluster.
   options_.front_door = false;
 }
 

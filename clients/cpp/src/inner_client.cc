@@ -30,6 +30,10 @@ void InnerClient::open(const Client& client, ConsumerOptions options, OnConsumer
   });
 }
 
+std::shared_ptr<const ClusterClock> InnerClient::clock(const Client& client) {
+  return client.impl_->clock();
+}
+
 bool InnerClient::try_post(const Client& client, net::Task task) {
   return client.impl_->loop().try_post(std::move(task));
 }

@@ -15,6 +15,8 @@
 
 namespace andyx::client {
 
+class ClusterClock;
+
 // One read of a key.
 struct KeyQuery {
   enum class Kind : std::uint8_t { kLatest = 0, kChanged = 1, kHistory = 2 };
@@ -45,6 +47,8 @@ struct InnerClient {
   static void open(const Client& client, ProducerOptions options, OnProducer done);
   using OnConsumer = std::function<void(Result<std::shared_ptr<Consumer>>)>;
   static void open(const Client& client, ConsumerOptions options, OnConsumer done);
+
+  static std::shared_ptr<const ClusterClock> clock(const Client& client);
 
   // Returns what Worker::open() needs.
   static const std::shared_ptr<ClientImpl>& impl(const Client& client) { return client.impl_; }

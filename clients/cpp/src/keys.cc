@@ -73,7 +73,7 @@ Result<KeyReply> read_and_wait(ClientImpl& client, KeyCall& call) {
   return result_of_read(call);
 }
 
-Status encode_write(KeyCall& call, std::span<const KeyWrite> messages) {
+Status encode_write(KeyCall& call, std::span<const KeyWrite> messages, const ClusterClock& clock) {
   if (messages.empty())
     return fail(ErrorCode::kBadArgument, "the write has no messages", "Specify at least one.");
   if (call.options.if_end && !call.options.partition)
@@ -87,7 +87,7 @@ Status encode_write(KeyCall& call, std::span<const KeyWrite> messages) {
       return fail(ErrorCode::kBadArgument, "the key of a message is missing or empty",
                   "Specify a key of at least one byte. A message can go without one only if it has "
                   "no condition and you specify the partition.");
-    ANDYX_TRY(batch.add(message));
+    ANDYX_TRY(batch.add(message, clock));
     if (if_offset) call.conditions.emplace_back(*if_offset, i);
     if (i == 0)
       call.query.key = key;
@@ -209,7 +209,7 @@ KeyWriteOutcome Keys::erase(std::string_view key, std::optional<Offset> if_offse
 
 KeyWriteOutcome Keys::write(std::span<const KeyWrite> messages, const KeyWriteOptions& options) {
   KeyCall call{.topic_name = topic_, .options = options};
-  if (const Status encoded = encode_write(call, messages); !encoded)
+  if (const Status encoded = encode_write(call, messages, *client_->clock()); !encoded)
     return not_written(encoded.error());
   client_->key_router().run(call);
   return result_of_write(call);
@@ -253,7 +253,7 @@ void InnerClient::write(const Keys& keys, std::span<const KeyWrite> messages,
   auto owned = std::make_unique<DetachedKeyCall>(keys.topic_);
   KeyCall& call = *owned;
   call.options = options;
-  if (const Status encoded = encode_write(call, messages); !encoded)
+  if (const Status encoded = encode_write(call, messages, *keys.client_->clock()); !encoded)
     return done(not_written(encoded.error()));
   call.done = [owned = std::move(owned), done = std::move(done)]() mutable {
     done(result_of_write(*owned));

@@ -61,6 +61,7 @@ void NodeLink::for_each_user(Notify notify) {
 // ---- Connecting ----
 
 frame::Body NodeLink::write_hello(flatbuffers::FlatBufferBuilder& builder) {
+  asked_ = ClusterClock::read();
   const auto name = builder.CreateString(options_.client_name);
   const auto version = builder.CreateString(ANDYX_VERSION);
   const auto cluster = builder.CreateString(options_.cluster_id);
@@ -92,6 +93,7 @@ Status NodeLink::hello_answered(ReplyFrame frame) {
                 "Upgrade the server to " + required + ".");
   }
   if (auto ours = check_cluster(*answer); !ours) return ours;
+  if (options_.clock) options_.clock->learn(answer->cluster_time_us(), asked_);
   if (users_.empty()) {  // nobody waits any more
     rest();
   } else {
@@ -178,7 +180,13 @@ void NodeLink::look(bool received, bool) {
 
 void NodeLink::ping() {
   pinged_ms_ = loop().now_ms();
-  if (up()) send_ping();
+  if (!up()) return;
+  asked_ = ClusterClock::read();
+  ping_id_ = send_ping();
+}
+
+void NodeLink::ponged(std::uint64_t id, const protocol::Pong& pong) {
+  if (id == ping_id_ && options_.clock) options_.clock->learn(pong.cluster_time_us(), asked_);
 }
 
 // ---- Requests ----

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "andyx/client.h"
+#include "clients/cpp/src/cluster_clock.h"
 #include "frame_generated.h"
 #include "protocol/base/ids.h"
 #include "protocol/frame/frame_writer.h"
@@ -32,6 +33,7 @@ struct LinkOptions {
   std::shared_ptr<const link::Credentials> credentials{};  // null: nobody says who speaks
   std::function<void(const Slowed&)> on_slowed{};          // empty: nobody wants to know
   net::OpenEnd open{};  // to a server within this process; empty: connects to its address
+  std::shared_ptr<ClusterClock> clock{};  // learns the nodes' time; may be null
 };
 
 // Who wants the link to be up. A link without users does not reconnect.
@@ -137,6 +139,7 @@ class NodeLink final : public link::RequestLink {
 
   void submit_if_up(std::uint64_t id, frame::OutFrame frame, OnReply reply);
   void pushed(ReplyFrame frame) override;
+  void ponged(std::uint64_t id, const protocol::Pong& pong) override;
   AttachmentSink* attachment_sink(std::uint32_t subscription, std::uint64_t epoch) const;
   template <typename Notify>
   void for_each_user(Notify notify);
@@ -149,6 +152,8 @@ class NodeLink final : public link::RequestLink {
   std::uint64_t look_every_ms_ = 0;
   std::size_t unsent_bytes_ = 0;  // at the last look
   std::uint64_t pinged_ms_ = 0;   // when the last ping was sent
+  std::uint64_t ping_id_ = 0;     // of that ping
+  ClusterClock::Reading asked_;   // when that ping or the hello was sent
   // While something is waited for. Counted in looks, not by the clock: a program that was stopped
   // itself for a while has answers waiting in its socket.
   std::uint64_t silent_ms_ = 0;

@@ -12,12 +12,12 @@
 
 namespace andyx::client {
 
-Status ExpiringHeaders::assign(const OutMessage& message) {
+Status ExpiringHeaders::assign(const OutMessage& message, const ClusterClock& clock) {
   if (std::cmp_greater(message.ttl_ms, limits::kMaxRetentionMs)) {
     return option_out_of_range("ttl_ms", message.ttl_ms,
                                "at most " + std::to_string(limits::kMaxRetentionMs));
   }
-  expires_ = expiry_header_value(message.ttl_ms, message.deliver_at_us, net::wall_time_us());
+  expires_ = expiry_header_value(message.ttl_ms, message.deliver_at_us, clock.now_us());
   headers_.clear();
   headers_.reserve(message.headers.size() + 1);
   for (const Header& header : message.headers)
@@ -26,7 +26,7 @@ Status ExpiringHeaders::assign(const OutMessage& message) {
   return {};
 }
 
-Result<OutMessage> with_absolute_delay(OutMessage message) {
+Result<OutMessage> with_absolute_delay(OutMessage message, const ClusterClock& clock) {
   if (message.deliver_at_us != 0)
     return fail(ErrorCode::kBadArgument, "a message has both delay_ms and deliver_at_us",
                 "Set only one of them.");
@@ -35,7 +35,7 @@ Result<OutMessage> with_absolute_delay(OutMessage message) {
                                "at most " + std::to_string(limits::kMaxDeliverAheadMs));
   }
   message.deliver_at_us =
-      net::wall_time_us() + static_cast<TimeUs>(std::exchange(message.delay_ms, 0)) * 1'000;
+      clock.now_us() + static_cast<TimeUs>(std::exchange(message.delay_ms, 0)) * 1'000;
   return message;
 }
 
@@ -52,14 +52,14 @@ Status MessageNeeds::check(const TopicMetadata& topic) const {
   return check_size(largest_bytes, topic.max_message_bytes);
 }
 
-Status OutBatch::add(const OutMessage& message) {
+Status OutBatch::add(const OutMessage& message, const ClusterClock& clock) {
   if (message.delay_ms != 0) {
-    const Result<OutMessage> delayed = with_absolute_delay(message);
+    const Result<OutMessage> delayed = with_absolute_delay(message, clock);
     ANDYX_TRY(delayed);
-    return add(*delayed);
+    return add(*delayed, clock);
   }
   ExpiringHeaders expiring;
-  if (message.ttl_ms != 0) ANDYX_TRY(expiring.assign(message));
+  if (message.ttl_ms != 0) ANDYX_TRY(expiring.assign(message, clock));
   const batch::RecordInput record{
       .key = message.key,
       .payload = message.payload,

@@ -18,7 +18,7 @@ namespace andyx::client {
 class ExpiringHeaders {
  public:
   // Fails if the time is out of range.
-  Status assign(const OutMessage& message);
+  Status assign(const OutMessage& message, const ClusterClock& clock);
   // The views are valid while this object, unmoved, and the message's headers are.
   std::span<const Header> view() const { return headers_; }
 
@@ -29,7 +29,7 @@ class ExpiringHeaders {
 
 // Returns the message with its `delay_ms` converted to `deliver_at_us`. Fails if both are set, or
 // if the delay is too long.
-Result<OutMessage> with_absolute_delay(OutMessage message);
+Result<OutMessage> with_absolute_delay(OutMessage message, const ClusterClock& clock);
 
 Warning ids_are_ignored(const std::string& topic);
 
@@ -44,7 +44,7 @@ struct MessageNeeds {
 class OutBatch {
  public:
   // Ignores the message's partition. Fails with kMessageTooLarge if the batch is full.
-  Status add(const OutMessage& message);
+  Status add(const OutMessage& message, const ClusterClock& clock);
   const MessageNeeds& needs() const { return needs_; }
   SharedBytes build() { return builder_.build({}); }  // without a producer id
 

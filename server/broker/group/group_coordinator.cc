@@ -120,7 +120,8 @@ GroupJournal::Needs GroupCoordinator::needs(GroupUse use) const {
 }
 
 Status GroupCoordinator::check_writable() const {
-  const Status may = partition_->messages().may_append(protocol::Acks::quorum);
+  Status may = partition_->messages().may_append(protocol::Acks::quorum);
+  if (may) may = loop_.node().clock.check_append(partition_->replication().replicas.size());
   if (may) return {};
   return std::unexpected(error(may.error().code, may.error().message));
 }

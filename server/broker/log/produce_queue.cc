@@ -58,6 +58,20 @@ bool is_new_batch(PartitionCore& core, const batch::Header& header, ByteSpan bat
   return code == ErrorCode::kOutOfSequence || code == ErrorCode::kUnknownProducer;
 }
 
+// Fails while the partition's log must not get this node's time.
+Status check_clock(PartitionLog& partition) {
+  Status status =
+      partition.loop().node().clock.check_append(partition.replication().replicas.size());
+  if (!status) status.error().message.insert(0, partition.describe() + ": ");
+  return status;
+}
+
+// A rejection would deny that the original is stored.
+bool is_duplicate(const PartitionCore& core, const batch::Header& header) {
+  const auto verdict = core.producers().check(header);
+  return verdict && verdict->duplicate;
+}
+
 // Returns why new outputs have to stay pending at their source.
 Status check_takes_outputs(PartitionLog& partition) {
   ANDYX_TRY(check_writable(partition.loop().image(), partition.topic()));
@@ -103,8 +117,14 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
       return waiter.done(std::unexpected(std::move(refusal)));
     }
   }
+  const Status timed = check_clock(partition_);
+  if (!timed && !is_duplicate(core_, header)) {
+    const Status may = log_.may_append(acks);  // A former main sends the client to the new one.
+    const bool has_moved = !may && may.error().code == ErrorCode::kNotMain;
+    return waiter.fail(has_moved ? partition_.not_main() : timed.error());
+  }
   // With different times, a message id could expire between is_new_batch() and the append.
-  const TimeUs clock_us = partition_.read_clock();
+  const TimeUs clock_us = timed ? partition_.read_clock() : core_.last_append_time_us();
   const TimeUs now_us = batch::marked_append_time(header, clock_us, core_.last_append_time_us());
   if (const Topic& topic = partition_.topic();
       topic.effective.read_only && is_new_batch(core_, header, batch.span(), now_us))
@@ -133,7 +153,8 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
         {ErrorCode::kOutOfSequence,
          partition_.describe() + ": an earlier batch of this producer has not been stored"});
   }
-  if (const Status skipped = skip_lost_versions(); !skipped) return waiter.fail(skipped.error());
+  if (const Status skipped = timed ? skip_lost_versions() : Status{}; !skipped)
+    return waiter.fail(skipped.error());
   std::vector<std::uint64_t> ids;
   if (core_.dedup().on()) ids = message_ids(batch.span(), header);
   // The gaps can have raised the last append time, on which the marks of this one depend.
@@ -164,7 +185,8 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
 }
 
 bool ProduceQueue::is_new(const batch::Header& header, ByteSpan batch) {
-  return is_new_batch(core_, header, batch, partition_.read_clock());
+  // An unconfirmed clock must not expire message ids.
+  return is_new_batch(core_, header, batch, check_clock(partition_) ? partition_.read_clock() : 0);
 }
 
 // Returns whether a replica with a longer tail from an earlier epoch can still be elected. As the
@@ -190,8 +212,7 @@ bool ProduceQueue::awaits_earlier_batch(const batch::Header& header) {
 Status ProduceQueue::may_take(const batch::Header& header, protocol::Acks acks) const {
   auto may = log_.may_append(acks);
   if (may) return {};
-  const auto verdict = core_.producers().check(header);
-  if (verdict && verdict->duplicate && log_.leads()) return {};
+  if (is_duplicate(core_, header) && log_.leads()) return {};
   return fail(may.error().code, partition_.describe() + ": " + may.error().message,
               may.error().specific_remedy);
 }
@@ -230,6 +251,7 @@ void ProduceQueue::append_internal(SharedBytes batch, StatusDone stored) {
   }
   constexpr auto kAcks = protocol::Acks::quorum;
   if (auto may = may_take(*header, kAcks); !may) return stored(may);
+  if (const Status timed = check_clock(partition_); !timed) return stored(timed);
   if (const Status skipped = skip_lost_versions(); !skipped) return stored(skipped);
   TimeUs now_us = partition_.read_clock();
   if (is_output_producer(header->producer_id)) {

@@ -132,6 +132,9 @@ Status MirrorQueue::check_writable(bool note_only) const {
                 partition_.describe() + ": a mirror can append only to a read-only topic",
                 "If the topic has been promoted, stop mirroring it.");
   }
+  if (!note_only)
+    ANDYX_TRY(
+        partition_.loop().node().clock.check_append(partition_.replication().replicas.size()));
   return partition_.replicated_log(false).may_append(protocol::Acks::quorum);
 }
 

@@ -14,6 +14,7 @@
 #include "clients/text/choices.h"
 #include "clients/text/show_text.h"
 #include "clients/text/time_text.h"
+#include "protocol/base/expiry_header.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "protocol/batch/key_hash.h"
@@ -44,6 +45,12 @@ std::size_t size_of(const client::OutMessage& message) {
   return bytes;
 }
 
+bool has_delay_or_expiry(const client::OutMessage& message) {
+  return message.deliver_at_us != 0 || std::ranges::any_of(message.headers, [](const auto& header) {
+           return header.name == kExpiresHeader;
+         });
+}
+
 // What would be refused later, when a part of it is stored.
 Status check(const ToPublish& wanted, const Node& node) {
   const auto topic = node.controller->image()->topic_named(wanted.topic);
@@ -59,8 +66,12 @@ Status check(const ToPublish& wanted, const Node& node) {
   }
   const std::uint64_t of_node = node.config.max_message_bytes;
   const std::uint64_t most = topic ? max_message_bytes(**topic, of_node) : of_node;
+  // The producer would wait for the confirmation, and then store times from the unconfirmed clock.
+  const Status timed = topic ? node.clock.check_append((*topic)->partitions()[0].replicas.size())
+                             : node.clock.check_confirmed();
   const TimeUs now_us = net::wall_time_us();
   return wanted.messages.for_each([&](std::size_t i, const client::OutMessage& message) -> Status {
+    if (!timed && has_delay_or_expiry(message)) return timed;
     // Requests share batches, and a rejected batch would fail the messages of other requests too.
     if (topic) {
       Status valid =

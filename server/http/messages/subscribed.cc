@@ -116,6 +116,8 @@ Response answer_taken(Caller& caller, const Request& request) {
   }
   if (!produce->empty()) {
     if (auto good = check_throttled_body(caller, request); !good) return problem(good.error());
+    if (auto good = caller.workers().node.clock.check_undisputed(); !good)
+      return problem(good.error());
   }
   // They are packed here, and copied into batches by the consumer.
   const auto memory = caller.workers().memory.charge_request(2 * produce->size());

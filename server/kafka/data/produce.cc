@@ -402,6 +402,10 @@ void ProduceCall::submit(const RequestedTopic& topic, std::size_t topic_hash,
   if (compressed) state_.add_decompression_time(net::monotonic_ns() - began_ns);
   if (!wrapped) {
     batch::KafkaRejection& invalid = wrapped.error();
+    // The rejection is final, so it must not be due to this node's clock.
+    if (const Status clock = loop_.node().clock.check_undisputed();
+        !clock && invalid.fault == batch::KafkaFault::kInvalidTimestamp)
+      return reject_batch(result, {error_code_of(clock.error()), error_message_of(clock.error())});
     // The Java client reports every error with record_errors as an InvalidRecordException.
     if (invalid.record && invalid.fault == batch::KafkaFault::kInvalidRecord)
       result.record_errors.push_back({static_cast<std::int32_t>(*invalid.record), invalid.message});

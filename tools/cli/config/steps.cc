@@ -6,6 +6,7 @@
 #include <set>
 
 #include "clients/text/choices.h"
+#include "clients/text/cluster_time.h"
 #include "protocol/auth/crypto.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
@@ -150,7 +151,8 @@ Status write_subscription(client::Admin admin, const Change& change) {
                                 .delivery = request.delivery};
   spec.type = request.type.value_or(spec.type);
   spec.mode = request.mode.value_or(spec.mode);
-  spec.start = tools::parse_start(wanted.text("from"), net::wall_time_us()).value_or(spec.start);
+  spec.start =
+      tools::parse_start(wanted.text("from"), tools::cluster_time_us()).value_or(spec.start);
   return status_of(admin.create_subscription(id.path, id.name, spec));
 }
 
@@ -194,7 +196,7 @@ Status write_user(client::Users users, const Change& change) {
     // another.
     if (change.after("certificate") != "true") user.password = auth::random_text(40);
     constexpr TimeUs kClockMarginUs = 60'000'000;
-    const TimeUs earliest_us = net::wall_time_us() + kClockMarginUs;
+    const TimeUs earliest_us = tools::cluster_time_us() + kClockMarginUs;
     if (expires_us == 0 || expires_us > earliest_us) return status_of(users.create(user));
     // The server creates no expired user. This one gets its permissions together with its expiry.
     user.expires_us = earliest_us;

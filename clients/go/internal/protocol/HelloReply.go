@@ -145,8 +145,20 @@ func (rcv *HelloReply) MutateAbilities(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(22, n)
 }
 
+func (rcv *HelloReply) ClusterTimeUs() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *HelloReply) MutateClusterTimeUs(n int64) bool {
+	return rcv._tab.MutateInt64Slot(24, n)
+}
+
 func HelloReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(10)
+	builder.StartObject(11)
 }
 func HelloReplyAddVersion(builder *flatbuffers.Builder, version uint16) {
 	builder.PrependUint16Slot(0, version, 0)
@@ -177,6 +189,9 @@ func HelloReplyAddFrontDoor(builder *flatbuffers.Builder, frontDoor bool) {
 }
 func HelloReplyAddAbilities(builder *flatbuffers.Builder, abilities uint64) {
 	builder.PrependUint64Slot(9, abilities, 0)
+}
+func HelloReplyAddClusterTimeUs(builder *flatbuffers.Builder, clusterTimeUs int64) {
+	builder.PrependInt64Slot(10, clusterTimeUs, 0)
 }
 func HelloReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -36,7 +36,6 @@ from . import out_batch as batches
 from . import process
 from . import producer as producers
 from .consumer import Span
-from .delays import delivery_time
 from .errors import Closed, Error, NotStored, closed, counted, forked, send_error
 from .handlers import Handlers
 from .inbox import MessageBatch
@@ -327,7 +326,8 @@ class Producer(_Face[producers.Producer]):
             raise closed("client")
         if type(payload) is not bytes:
             payload = producers.bytes_of("payload", payload)
-        deliver_at_us = delivery_time(deliver_at_us, delay_ms)
+        if deliver_at_us or delay_ms:
+            deliver_at_us = self._inner.due_time(deliver_at_us, delay_ms)
         if ttl_ms:
             headers = self._inner.headers_with_ttl(headers, ttl_ms, deliver_at_us)
         is_null = payload is NULL

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
+from .cluster_clock import ClusterClock
 from .connection import Address, Connection, connect
 from .errors import Error, closed, error
 
@@ -14,7 +15,7 @@ async def compare_cluster(connected: Connection, address: Address) -> Error | No
     It makes one handshake, without credentials. An address that does not respond is not an error.
     """
     options = dataclasses.replace(
-        connected.options, cluster_id="", credentials=None, front_door=False
+        connected.options, cluster_id="", credentials=None, clock=ClusterClock(), front_door=False
     )
     try:
         other = await connect(address, options)

@@ -19,6 +19,7 @@ from typing import Any, Protocol, cast
 
 from . import frames
 from .auth import Credentials, Proof
+from .cluster_clock import ClusterClock, read_clocks
 from .errors import Closed, Error, again, error
 from .frames import Reply
 from .tasks import call_back, start_attempt, within
@@ -67,6 +68,7 @@ class ConnectionOptions:
     tls: Callable[[], ssl.SSLContext] | None
     credentials: Callable[[], Credentials] | None
     on_slowed: Callable[[Slowed], object] | None
+    clock: ClusterClock = dataclasses.field(default_factory=ClusterClock)
 
 
 def _major_and_minor(version: str) -> tuple[int, ...]:
@@ -205,6 +207,7 @@ class Connection(asyncio.Protocol):
         self._silent_ms = 0.0
         self._ping_every_ms = 1e9
         self._pinged = 0.0
+        self._last_ping = 0, read_clocks()  # its id, and when it was sent
         self._proving: asyncio.Task[None] | None = None
 
     # ---- Requests ----
@@ -318,6 +321,9 @@ class Connection(asyncio.Protocol):
             return self._pushed(reply)
         found = self._callbacks.pop(reply.correlation_id, None)
         if found is None:
+            ping_id, sent = self._last_ping
+            if reply.correlation_id == ping_id and reply.body == "Pong":
+                self.options.clock.learn(reply.table.ClusterTimeUs(), sent, read_clocks())
             return None
         on_reply, size = found
         self._in_flight_bytes -= size
@@ -425,8 +431,8 @@ class Connection(asyncio.Protocol):
     def ping(self) -> None:
         """Shows that this side lives."""
         self._pinged = self._loop.time()
-        # Its answer is dropped; that something comes is what counts.
-        self.tell(bytes(frames.write(self.new_id(), "Ping", {})))
+        self._last_ping = self.new_id(), read_clocks()
+        self.tell(bytes(frames.write(self._last_ping[0], "Ping", {})))
 
     def probe(self, on_reply: OnReply) -> None:
         """Sends a ping that does not wait behind other requests, and reports its response."""
@@ -455,6 +461,7 @@ class Connection(asyncio.Protocol):
             "cluster_id": options.cluster_id,
             "front_door": options.front_door,
         }
+        sent = read_clocks()
         reply = await self.ask("Hello", fields)
         if reply.body != "HelloReply":
             raise error("unsupported_version", f"{self.address}: invalid handshake response")
@@ -472,6 +479,7 @@ class Connection(asyncio.Protocol):
                 f"{self.address} belongs to cluster {self.hello.cluster_id}, but the client "
                 f"expects {options.cluster_id}",
             )
+        options.clock.learn(reply.table.ClusterTimeUs(), sent, read_clocks())
         if options.credentials is not None and not self.address.is_path:
             await self._prove(options.credentials())
         self._greeted = True

@@ -5,9 +5,9 @@ from __future__ import annotations
 import dataclasses
 import datetime
 import logging
-import time
 
 from . import checks
+from .cluster_clock import ClusterClock
 from .errors import Error, send_error
 
 _MAX_DELAY_MS = 366 * 24 * 3_600_000
@@ -42,7 +42,7 @@ def checked_delay(deliver_at_us: object, delay_ms: object) -> Delay:
 
 
 def delivery_time(
-    deliver_at_us: float | datetime.datetime | Delay, delay_ms: object = 0
+    clock: ClusterClock, deliver_at_us: float | datetime.datetime | Delay, delay_ms: object = 0
 ) -> float | datetime.datetime:
     """Returns the absolute delivery time, or 0 if there is none. Raises `NotStored`."""
     if delay_ms:
@@ -51,7 +51,7 @@ def delivery_time(
         delay = deliver_at_us
     else:
         return deliver_at_us
-    return time.time_ns() // 1000 + delay.milliseconds * 1000 if delay.milliseconds else 0
+    return clock.now_us() + delay.milliseconds * 1000 if delay.milliseconds else 0
 
 
 def warn_of_wrong_unit(deliver_at_us: int) -> bool:

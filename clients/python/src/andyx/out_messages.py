@@ -27,11 +27,12 @@ def encode_messages(
 ) -> bytearray:
     """Checks the messages against the topic's limits, and returns a batch that needs a stamp."""
     payloads, extras = [], {}
+    clock = cluster.options.connection.clock
     for index, one in enumerate(messages):
         headers, payload = one.headers, bytes_of("payload", one.payload)
-        due = delivery_time(one.deliver_at_us)
+        due = delivery_time(clock, one.deliver_at_us)
         if one.ttl_ms:
-            headers = with_expiry(_pairs_of(headers or ()), one.ttl_ms, due)
+            headers = with_expiry(clock, _pairs_of(headers or ()), one.ttl_ms, due)
         extra = extras_of(one.key, headers, one.time_us, due, one.message_id, payload is NULL)
         if not cluster.warned_of_time_unit:
             cluster.warned_of_time_unit = warn_of_wrong_unit(extra.deliver_at_us)

@@ -18,7 +18,7 @@ from .carrier import HeaderCarrier
 from .checks import MOST_TIME_US
 from .cluster import Cluster, TopicMetadata
 from .connection import Connection
-from .delays import delivery_time, warn_of_wrong_unit
+from .delays import Delay, delivery_time, warn_of_wrong_unit
 from .errors import Closed, Error, NotStored, closed, error, forked, send_error
 from .expiry import with_expiry
 from .frames import Reply
@@ -225,7 +225,7 @@ class Producer:
             self._buffered_bytes >= self._buffer_bytes and not over_limit
         ):
             self._refuse()
-        due = delivery_time(deliver_at_us, delay_ms) if deliver_at_us or delay_ms else 0
+        due = self.due_time(deliver_at_us, delay_ms) if deliver_at_us or delay_ms else 0
         if ttl_ms:
             headers = self.headers_with_ttl(headers, ttl_ms, due)
         if type(payload) is not bytes:
@@ -439,11 +439,16 @@ class Producer:
             partition = self._take_turn(payload)
         return extras, partition
 
+    def due_time(self, deliver_at_us: Time | Delay, delay_ms: Span) -> Time:
+        """For internal use."""
+        return delivery_time(self._cluster.options.connection.clock, deliver_at_us, delay_ms)
+
     def headers_with_ttl(
         self, headers: Headers | None, ttl_ms: Span, deliver_at_us: Time
     ) -> list[Header]:
         """For internal use."""
-        return with_expiry(_pairs_of(headers or ()), ttl_ms, deliver_at_us)
+        clock = self._cluster.options.connection.clock
+        return with_expiry(clock, _pairs_of(headers or ()), ttl_ms, deliver_at_us)
 
     def check_size(self, size: int) -> None:
         """For internal use."""

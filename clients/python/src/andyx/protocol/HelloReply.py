@@ -94,7 +94,14 @@ class HelloReply(object):
             return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
         return 0
 
-def HelloReplyStart(builder): builder.StartObject(10)
+    # HelloReply
+    def ClusterTimeUs(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Int64Flags, o + self._tab.Pos)
+        return 0
+
+def HelloReplyStart(builder): builder.StartObject(11)
 def Start(builder):
     return HelloReplyStart(builder)
 def HelloReplyAddVersion(builder, version): builder.PrependUint16Slot(0, version, 0)
@@ -127,6 +134,9 @@ def AddFrontDoor(builder, frontDoor):
 def HelloReplyAddAbilities(builder, abilities): builder.PrependUint64Slot(9, abilities, 0)
 def AddAbilities(builder, abilities):
     return HelloReplyAddAbilities(builder, abilities)
+def HelloReplyAddClusterTimeUs(builder, clusterTimeUs): builder.PrependInt64Slot(10, clusterTimeUs, 0)
+def AddClusterTimeUs(builder, clusterTimeUs):
+    return HelloReplyAddClusterTimeUs(builder, clusterTimeUs)
 def HelloReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return HelloReplyEnd(builder)
