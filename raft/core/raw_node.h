@@ -91,6 +91,7 @@ struct NodeStatus {
   ConfState conf;
   std::map<PeerId, ProgressView> progress;  // leader only; empty elsewhere
   std::vector<PeerId> unconnected{};        // the voters to which the host has no connection
+  std::vector<PeerId> awaited{};            // see ElectionGuard::awaited
 };
 
 class Raft;  // raft.h: for this library only

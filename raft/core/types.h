@@ -106,6 +106,20 @@ struct HardState {
   bool operator==(const HardState&) const = default;
 };
 
+// A counter that shows how long a peer has followed a leader, even if the log is idle. Only hosts
+// use it; see raft/host/pulse_source.h.
+struct Pulse {
+  std::uint64_t number = 0;  // 0: none yet
+  // Only a minimal majority had stored the previous pulse, and this peer was part of it.
+  bool is_bare = false;
+  // The peer cannot have forgotten a later one, because it still runs or has stopped cleanly.
+  bool is_latest = false;
+
+  // Peers that fail at the same moment can be one pulse apart.
+  bool keeps_up_with(std::uint64_t newest) const { return number + 1 >= newest; }
+  bool operator==(const Pulse&) const = default;
+};
+
 enum class Role : std::uint8_t { kFollower, kCandidate, kLeader, kPreCandidate };
 
 // What may be forgotten.
@@ -159,6 +173,8 @@ struct Message {
   // reply: the caller's request id.
   std::uint64_t context = 0;
   std::uint64_t tick = 0;  // kHeartbeat, echoed by its reply: the leader's ticks when it was sent
+  // kHeartbeat: the pulse to store. Its reply, kPreVote and its reply, kVote: the sender's.
+  Pulse pulse;
   std::vector<Entry> entries;
   SnapshotPtr snapshot;
   // kStorageAppend, kStorageApply: to be delivered when the storage work is done.

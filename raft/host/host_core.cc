@@ -61,6 +61,8 @@ Result<std::uint16_t> HostCore::start() {
   auto port = transport_->listen(options_.listen);
   if (!port) return port;
   node_ = std::make_unique<RawNode>(core);
+  written_pulse_ = durable_pulse_ = store_.pulse();
+  if (was_in_use && options_.pulse_ms != 0) guard_elections();
   for (const PeerAddress& peer : options_.peers) transport_->add_peer(peer);
   clock_.skip_to(boottime_ms());
   timer_ = loop_.timer();
@@ -70,10 +72,6 @@ Result<std::uint16_t> HostCore::start() {
   if (conf.voters == std::vector{options_.store.identity.peer} && conf.voters_outgoing.empty()) {
     static_cast<void>(node_->campaign());
     drain();
-  }
-  if (was_in_use) {
-    election_guard_ = ElectionGuard(options_.store.identity.peer, options_.absent_voters,
-                                    boottime_ms() + options_.voter_wait_ms);
   }
   return port;
 }
@@ -113,6 +111,7 @@ void HostCore::stop(const Error& reason) {
   const auto keep = shared_from_this();
   const bool was_running = running();
   const Term term = was_running ? node_->hard_state().term : 0;
+  if (was_running && reason.code == ErrorCode::kShuttingDown) store_last_pulse();
   timer_.reset();
   transport_.reset();
   for (auto& done : std::exchange(waiting_done_, {})) refuse(done);
@@ -145,6 +144,7 @@ void HostCore::on_timer() {
   deliver_ticks();
   drain();
   if (!running()) return;
+  raise_pulse();
   proposals_.expire(loop_.now_ms());
   reads_.expire(loop_.now_ms());
 }
@@ -187,7 +187,13 @@ Status HostCore::on_messages(PeerId from, std::vector<Message> messages) {
     }
     if (!admits(message)) continue;
     const auto type = message.type;
+    const Pulse pulse = message.pulse;
+    const bool is_current = message.term >= term;
     const auto stepped = node_->step(std::move(message));
+    if (stepped && is_current) {
+      if (type == MessageType::kHeartbeat) store_pulse(pulse);
+      if (type == MessageType::kHeartbeatReply && pulse_source_) pulse_source_->stored(from, pulse);
+    }
     if (stepped) continue;
     const std::string what = "peer " + std::to_string(from) + " sent a message of type " +
                              std::to_string(static_cast<int>(type)) + ": " + text(stepped.error());
@@ -208,11 +214,12 @@ Status HostCore::on_messages(PeerId from, std::vector<Message> messages) {
 // Drops what would only pile up, end the silence of a peer whose disk hangs, or elect a leader too
 // early after a start.
 bool HostCore::admits(const Message& message) {
-  if (election_guard_.is_active(boottime_ms())) {
+  if (election_guard_) {
     // The membership is known only when the log has been applied again.
     if (message.type == MessageType::kVote && applied_ < node_->hard_state().commit) return false;
-    const ElectionGuard::LogPosition own{node_->last_term(), node_->last_index()};
-    if (!election_guard_.admits(message, own, node_->conf_state())) return false;
+    if (!election_guard_->admits(message, own_log(), node_->conf_state(), boottime_ms()))
+      return false;
+    if (ElectionGuard::has_caught_up(message, own_log())) election_guard_.reset();
   }
   const bool writes = !message.entries.empty() || message.snapshot != nullptr;
   if (writes && store_.queued_bytes() > options_.store.max_queued_bytes) return false;

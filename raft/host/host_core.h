@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <random>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "raft/core/raw_node.h"
 #include "raft/host/election_guard.h"
 #include "raft/host/proposals.h"
+#include "raft/host/pulse_source.h"
 #include "raft/host/reads.h"
 #include "raft/host/snapshots.h"
 #include "raft/host/tick_clock.h"
@@ -37,6 +39,8 @@ class HostCore final : public std::enable_shared_from_this<HostCore>,
   void save_snapshot(std::move_only_function<void(Status)> done);
   void read_index(Reads::Done done);
   void transfer_leader(PeerId to);
+  void set_pulsing(bool on) { is_pulsing_ = on; }
+  void give_up(PeerId voter);
   void add_peer(const PeerAddress& peer);
   void remove_peer(PeerId peer);
   void status(std::move_only_function<void(NodeStatus)> done);
@@ -65,6 +69,15 @@ class HostCore final : public std::enable_shared_from_this<HostCore>,
   void deliver_ticks();
   void watch_disk();
   bool admits(const Message& message);
+
+  // ---- The pulse ----
+  void guard_elections();
+  void raise_pulse();
+  void store_pulse(Pulse offered);
+  void store_last_pulse();
+  void attach_pulse(Message& message) const;
+  Pulse own_pulse() const;
+  ElectionGuard::LogPosition own_log() const { return {node_->last_term(), node_->last_index()}; }
 
   // ---- Ready ----
   void drain();
@@ -97,7 +110,10 @@ class HostCore final : public std::enable_shared_from_this<HostCore>,
   std::unique_ptr<net::Loop::Timer> timer_;
   TickClock clock_;
   bool disk_hangs_ = false;
-  ElectionGuard election_guard_;
+  std::optional<ElectionGuard> election_guard_;  // from a restart until this peer has caught up
+  std::optional<PulseSource> pulse_source_;      // while it leads
+  bool is_pulsing_ = false;
+  Pulse written_pulse_, durable_pulse_;  // they differ while a write is in flight
 
   Ready ready_;
   bool draining_ = false;

@@ -42,7 +42,12 @@ void HostCore::handle(Ready& ready) {
 void HostCore::handle_soft_state(const SoftState& soft) {
   const SoftState before = std::exchange(soft_, soft);
   proposals_.set_leader(soft.leader);
-  if (soft.role == Role::kLeader) election_guard_ = {};
+  pulse_source_.reset();
+  if (soft.role == Role::kLeader) {
+    election_guard_.reset();
+    pulse_source_.emplace(options_.store.identity.peer, written_pulse_, node_->last_index(),
+                          options_.pulse_ms, net::boottime_ms());
+  }
   if (before.role == Role::kLeader && soft.role != Role::kLeader) {
     const auto election_ms = std::uint64_t{options_.tick_ms} * options_.election_ticks;
     proposals_.leadership_lost(loop_.now_ms() + kUndecidedElections * election_ms);
@@ -166,6 +171,7 @@ void HostCore::send(Message message) {
   const bool campaigns =
       message.type == MessageType::kVote || message.type == MessageType::kPreVote;
   if (disk_hangs_ && campaigns) return;
+  attach_pulse(message);
   outbox_[message.to].push_back(std::move(message));
 }
 

@@ -161,6 +161,8 @@ void HostCore::status(std::move_only_function<void(NodeStatus)> done) {
   for (const PeerId voter : status.conf.voters) {
     if (voter != status.id && !transport_->connected(voter)) status.unconnected.push_back(voter);
   }
+  if (election_guard_ && status.soft.leader == kNone)
+    status.awaited = election_guard_->awaited(own_log(), status.conf, net::boottime_ms());
   done(std::move(status));
 }
 

@@ -62,10 +62,11 @@ flatbuffers::Offset<protocol::RaftMessage> write_message(FlatBufferBuilder& buil
     entries = builder.CreateUninitializedVectorOfStructs(message.entries.size(), &out);
     for (const Entry& entry : message.entries) *out++ = wire_entry(entry);
   }
-  return protocol::CreateRaftMessage(builder, static_cast<protocol::RaftMessageKind>(message.type),
-                                     message.from, message.term, message.log_term, message.index,
-                                     message.commit, message.reject, message.reject_hint,
-                                     message.transfer, message.context, entries, message.tick);
+  return protocol::CreateRaftMessage(
+      builder, static_cast<protocol::RaftMessageKind>(message.type), message.from, message.term,
+      message.log_term, message.index, message.commit, message.reject, message.reject_hint,
+      message.transfer, message.context, entries, message.tick, message.pulse.number,
+      message.pulse.is_bare, message.pulse.is_latest);
 }
 
 // The payloads of a frame: small ones gathered, large ones as they are.

@@ -107,7 +107,11 @@ Result<Message> read_message(const protocol::RaftMessage& body, Payload& payload
                   .reject_hint = body.reject_hint(),
                   .transfer = body.transfer(),
                   .context = body.context(),
-                  .tick = body.tick()};
+                  .tick = body.tick(),
+                  .pulse = {.number = body.pulse(),
+                            .is_bare = body.pulse_is_bare(),
+                            .is_latest = body.pulse_is_latest()}};
+  if (message.pulse.number > kNoLimit / 2) return bad("its pulse overflows");
   const bool names_another = message.type == MessageType::kTransferLeader;
   if (names_another ? message.from == kNone || is_storage_thread(message.from)
                     : message.from != peer) {

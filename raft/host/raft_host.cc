@@ -88,6 +88,12 @@ class LoopHost final : public RaftHost {
   void transfer_leader(PeerId to) override {
     post([to](HostCore& core) { core.transfer_leader(to); });
   }
+  void set_pulsing(bool on) override {
+    post([on](HostCore& core) { core.set_pulsing(on); });
+  }
+  void give_up(PeerId voter) override {
+    post([voter](HostCore& core) { core.give_up(voter); });
+  }
   void add_peer(PeerAddress peer) override {
     post([peer = std::move(peer)](HostCore& core) { core.add_peer(peer); });
   }

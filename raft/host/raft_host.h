@@ -56,10 +56,9 @@ struct HostOptions {
   std::uint32_t heartbeat_ticks = 2;
   std::uint32_t disk_hang_ms = 2000;
   std::uint64_t snapshot_every_bytes = 64ull << 20;  // of log: then snapshot and compaction
-  // For so long after a start, it votes only if it knows the logs of all voters but the absent
-  // ones; see election_guard.h. Needs `pre_vote`.
-  std::uint32_t voter_wait_ms = 0;
-  std::vector<PeerId> absent_voters;
+  // The interval of the pulse (pulse_source.h). If it is 0, there is no pulse, and a peer trusts
+  // its own disk after a start (election_guard.h). Any other value needs `pre_vote`.
+  std::uint32_t pulse_ms = 0;
   bool pre_vote = true;
   bool check_quorum = true;
   std::function<void(LogLevel, std::string_view)> log;  // raft thread
@@ -103,6 +102,10 @@ class RaftHost {
   // index. kTimedOut, kNotMain (no leader).
   virtual void read_index(std::move_only_function<void(Result<Index>)> done) = 0;
   virtual void transfer_leader(PeerId to) = 0;
+  // Sets whether this peer raises the pulse while it leads. That is off at first, because all peers
+  // must run a version that stores the pulse.
+  virtual void set_pulsing(bool on) = 0;
+  virtual void give_up(PeerId voter) = 0;       // see ElectionGuard::give_up
   virtual void add_peer(PeerAddress peer) = 0;  // or its new address
   virtual void remove_peer(PeerId peer) = 0;    // its connection closes
   virtual void status(std::move_only_function<void(NodeStatus)> done) = 0;

@@ -25,6 +25,7 @@ class RocksdbRaftStore final : public RaftStore {
 
   Status start(std::shared_ptr<rocksdb::FileSystem> fs);
 
+  Pulse pulse() const override { return pulse_; }
   void write(StoreWrite write, Done done) override;
   void save_snapshot(SnapshotPtr snapshot, Done done) override;
   void compact(Index index) override;
@@ -67,6 +68,7 @@ class RocksdbRaftStore final : public RaftStore {
 
   // The core's thread.
   HardState hard_;
+  Pulse pulse_;
   SnapshotPtr snapshot_;
   LogView log_;
   std::uint64_t writes_ = 0;
@@ -123,6 +125,7 @@ Status RocksdbRaftStore::start(std::shared_ptr<rocksdb::FileSystem> fs) {
 
   const StoreState& state = recovered->state;
   hard_ = {.term = state.term, .vote = state.vote, .commit = state.commit};
+  pulse_ = recovered->pulse;
   snapshot_ = std::move(recovered->snapshot);
   log_ = std::move(recovered->log);
   writer_ = std::make_unique<StoreWriter>(*database_, *watermark_, mark, recovered->snapshot_row);
@@ -155,8 +158,9 @@ void RocksdbRaftStore::background_failed(const rocksdb::Status& why) {
 }
 
 void RocksdbRaftStore::write(StoreWrite write, Done done) {
-  StoreTask task{.sync = write.sync};
+  StoreTask task{.pulse = write.pulse, .sync = write.sync};
   if (write.hard) hard_ = *write.hard;
+  if (write.pulse) pulse_ = *write.pulse;
   if (write.snapshot && write.snapshot->meta.index > snapshot_->meta.index) {
     task.remove_from = log_.first_index();
     task.remove_to = log_.last_index() + 1;

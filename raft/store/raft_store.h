@@ -47,6 +47,7 @@ struct StoreWrite {
   // that is not newer than the present snapshot is left out.
   SnapshotPtr snapshot;
   bool sync = true;  // must be durable before `done`; else it rides along with a later one
+  std::optional<Pulse> pulse{};
 };
 
 class RaftStore : public LogStorage {
@@ -58,6 +59,9 @@ class RaftStore : public LogStorage {
                                                  std::shared_ptr<rocksdb::FileSystem> fs = nullptr);
   // Finishes what is queued; waits for a disk that hangs.
   ~RaftStore() override = default;
+
+  // Returns the pulse of the last write that had one. It is read like the log.
+  virtual Pulse pulse() const = 0;
 
   // Never blocks. Several writes may share one sync.
   using Done = std::move_only_function<void()>;

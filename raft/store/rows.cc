@@ -13,7 +13,8 @@ namespace {
 static_assert(std::endian::native == std::endian::little);
 static_assert(std::has_unique_object_representations_v<StoreState>);
 
-constexpr char kStateTag = 's', kEntryTag = 'e', kSnapshotTag = 'n';
+constexpr char kStateTag = 's', kEntryTag = 'e', kSnapshotTag = 'n', kPulseTag = 'p';
+constexpr std::uint64_t kBarePulse = 1, kLatestPulse = 2;
 constexpr std::size_t kIndexedKeyBytes = 9;
 
 template <typename Number>
@@ -96,7 +97,24 @@ std::optional<StoreState> decode_state(std::string_view row) {
   return state;
 }
 
+std::string encode_pulse(const Pulse& pulse) {
+  std::string row;
+  put(row, pulse.number);
+  put(row, (pulse.is_bare ? kBarePulse : 0) | (pulse.is_latest ? kLatestPulse : 0));
+  put_checksum(row);
+  return row;
+}
+
+std::optional<Pulse> decode_pulse(std::string_view row) {
+  std::uint64_t number = 0, flags = 0;
+  if (!check(row) || !take(row, number) || !take(row, flags) || !row.empty()) return std::nullopt;
+  return Pulse{.number = number,
+               .is_bare = (flags & kBarePulse) != 0,
+               .is_latest = (flags & kLatestPulse) != 0};
+}
+
 std::string state_key() { return std::string(1, kStateTag); }
+std::string pulse_key() { return {kPulseTag}; }
 std::string entry_key(Index index) { return indexed_key(kEntryTag, index); }
 
 std::optional<Index> decode_entry_key(std::string_view key) {

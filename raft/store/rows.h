@@ -1,6 +1,7 @@
 // What lies in the store's RocksDB, and how. Keys big-endian, rows little-endian. Pure.
 //
 //   's'                      the state, see StoreState; in every WriteBatch (a round)
+//   'p'                      the pulse: number u64 | flags u64 | checksum u64; 0.7.0 ignores it
 //   'e' index u64            checksum u64 | term u64 | previous entry's term u64 | type u8 | data
 //   'n' index u64            a snapshot: its meta, size and checksum of the data
 //   'n' index u64 part u32   its data in parts of kSnapshotPartBytes, the last may be shorter
@@ -42,7 +43,11 @@ std::string encode_state(const StoreState& state);
 void put_checksum(std::string& out);
 std::optional<StoreState> decode_state(std::string_view row);  // nothing: damaged
 
+std::string encode_pulse(const Pulse& pulse);
+std::optional<Pulse> decode_pulse(std::string_view row);  // nothing: corrupt
+
 std::string state_key();
+std::string pulse_key();
 std::string entry_key(Index index);
 std::optional<Index> decode_entry_key(std::string_view key);
 std::string snapshot_key(Index index);  // also the prefix of its parts

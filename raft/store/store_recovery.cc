@@ -22,6 +22,7 @@ class Recovery {
 
   Status replay(const std::string& copy);
   Status load_state(StoreState& state);
+  Status load_pulse(Pulse& pulse);
   Status load_log(const StoreState& state, LogView& log);
   Status load_snapshot(const StoreState& state, SnapshotRow& row, SnapshotPtr& snapshot);
   Status remove_stale_snapshots(const StoreState& state);
@@ -61,6 +62,15 @@ Status Recovery::load_state(StoreState& state) {
   if (state.round == mark_.state.round && state != mark_.state) {
     return damaged("the watermark and the database contradict each other at " + text_of(state));
   }
+  return {};
+}
+
+Status Recovery::load_pulse(Pulse& pulse) {
+  const auto row = database_.get(pulse_key());
+  if (!row) return std::unexpected(row.error());
+  const auto decoded = *row ? decode_pulse(**row) : Pulse{};
+  if (!decoded) return damaged("its pulse is corrupt");
+  pulse = *decoded;
   return {};
 }
 
@@ -140,6 +150,7 @@ Result<Recovered> recover_store(StoreDatabase& database, const MarkedRound& newe
   Recovery recovery(database, newest.mark, path);
   Status status = recovery.replay(newest.copy);
   if (status) status = recovery.load_state(recovered.state);
+  if (status) status = recovery.load_pulse(recovered.pulse);
   if (status) status = recovery.load_log(recovered.state, recovered.log);
   if (status) {
     status = recovery.load_snapshot(recovered.state, recovered.snapshot_row, recovered.snapshot);

@@ -16,6 +16,7 @@ struct Recovered {
   LogView log;
   SnapshotRow snapshot_row;
   SnapshotPtr snapshot;  // never null
+  Pulse pulse;
 };
 
 // kDataLoss: less is there than was synced. kCorrupt: something fails its checksum.

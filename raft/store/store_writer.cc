@@ -117,6 +117,7 @@ void StoreWriter::add(const StoreTask& task, rocksdb::WriteBatch& batch) {
   for (Index index = task.remove_from; index < task.remove_to; ++index) {
     batch.Delete(entry_key(index));
   }
+  if (task.pulse) batch.Put(pulse_key(), encode_pulse(*task.pulse));
   Term previous_term = task.previous_term;
   for (const Entry& entry : task.entries) {
     const std::string key = entry_key(entry.index);

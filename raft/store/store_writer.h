@@ -18,6 +18,7 @@
 #include <deque>
 #include <functional>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,7 @@ struct StoreTask {
   Term previous_term = 0;  // of the entry before the first of `entries`
   std::vector<Entry> entries;
   SnapshotPtr snapshot;  // replaces the one before
+  std::optional<Pulse> pulse;
   bool sync = true;
   RaftStore::Done done;  // may be empty
   std::uint64_t bytes = 0;

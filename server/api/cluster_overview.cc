@@ -12,6 +12,7 @@
 #include "server/broker/calls/ask.h"
 #include "server/broker/loop/replication_control.h"
 #include "server/broker/session/session.h"
+#include "server/cluster/introductions.h"
 #include "server/core/metadata/metadata_peer.h"
 #include "server/metadata/raft_metadata_log.h"
 
@@ -89,6 +90,8 @@ ClusterOverview overview_of(CoreLoop& here, Members members, std::string silence
   view.facts.without_controller_ms = without_controller_ms(node);
   view.facts.self = node.config.node_id;
   view.facts.hold = node.hold.reason();
+  if (node.introductions != nullptr)
+    view.facts.awaited_voters = node.introductions->awaited_voters();
   const auto health = backup_health(node);
   if (health) view.facts.backup_notes = health->notes();
   const bool knows_findings = node.cluster != nullptr && view.facts.silence.empty();

@@ -1,10 +1,14 @@
 #include "server/api/operate.h"
 
+#include <algorithm>
 #include <cassert>
+#include <memory>
 #include <utility>
 
 #include "server/base/log.h"
 #include "server/broker/calls/follow.h"
+#include "server/broker/loop/core_loop.h"
+#include "server/cluster/introductions.h"
 #include "server/core/cluster/cluster_status.h"
 #include "server/core/metadata/cluster_scope.h"
 
@@ -33,6 +37,33 @@ void propose_commands(const Admission& admitted, CommandList<Command> changes) {
   propose_all(admitted.loop(), std::move(proposed));
 }
 
+struct PendingReplacement {
+  NodeId node = 0;
+  std::uint64_t deadline_ms = 0;
+  StatusDone done;
+};
+
+// The voters must first elect a controller, which then lists the node as online for one session.
+void replace_when_offline(CoreLoop& here, const std::shared_ptr<PendingReplacement>& pending) {
+  constexpr std::uint64_t kReplaceAgainMs = 250;
+  const bool is_last = net::boottime_ms() >= pending->deadline_ms;
+  const auto try_again = [&here, pending] {
+    here.run_later(kReplaceAgainMs, [&here, pending] { replace_when_offline(here, pending); });
+  };
+  if (here.node().introductions->card().has_controller) {
+    return propose(here, AllowReplacementCommand{pending->node, true},
+                   [&here, pending, is_last, try_again](Status status) {
+                     if (status || is_last || status.error().code != ErrorCode::kBadArgument)
+                       return pending->done(std::move(status));
+                     here.net_loop().post(try_again);
+                   });
+  }
+  if (!is_last) return try_again();
+  pending->done(fail(ErrorCode::kNoController,
+                     "no controller was elected without node " + std::to_string(pending->node),
+                     "Check that a majority of the metadata voters is running, and try again."));
+}
+
 }  // namespace
 
 void remove_node(Admitted<Action::kClusterRemove> admitted, NodeId node, StatusDone done) {
@@ -51,7 +82,30 @@ void demote_node(Admitted<Action::kClusterDemote> admitted, NodeId node, bool on
 
 void allow_replacement(Admitted<Action::kClusterReplace> admitted, NodeId node,
                        bool accept_data_loss, StatusDone done) {
-  propose(admitted.loop(), AllowReplacementCommand{node, accept_data_loss}, std::move(done));
+  constexpr std::uint64_t kElectionAndSessionMs = 12'000;
+  CoreLoop& here = admitted.loop();
+  Introductions* const introductions = here.node().introductions;
+  const bool has_controller = introductions == nullptr || introductions->card().has_controller;
+  const auto awaited = has_controller ? std::vector<NodeId>{} : introductions->awaited_voters();
+  if (!awaited.empty()) {
+    Error why = awaited_voters_error(awaited);
+    if (!std::ranges::contains(awaited, node)) return done(std::unexpected(std::move(why)));
+    if (!accept_data_loss) {
+      return done(fail(ErrorCode::kDataLoss,
+                       why.message + ". Without node " + std::to_string(node) +
+                           ", these changes and the messages that only it has can be lost",
+                       why.specific_remedy));
+    }
+  }
+  if (has_controller || !accept_data_loss)
+    return propose(here, AllowReplacementCommand{node, accept_data_loss}, std::move(done));
+  log::warn("an operator has accepted the loss of a node while there is no controller",
+            {{"node", node}});
+  const std::uint64_t now_ms = net::boottime_ms();
+  introductions->with_voter_wait([&](VoterWait& wait) { wait.give_up(node, now_ms); });
+  const auto patience_ms = here.node().config.failure_timeout.scale(kElectionAndSessionMs);
+  replace_when_offline(
+      here, std::make_shared<PendingReplacement>(node, now_ms + patience_ms, std::move(done)));
 }
 
 void pause_balancing(Admitted<Action::kClusterBalance> admitted, bool paused, StatusDone done) {

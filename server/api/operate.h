@@ -12,6 +12,7 @@ void remove_node(Admitted<Action::kClusterRemove> admitted, NodeId node, StatusD
 void drain_node(Admitted<Action::kClusterDrain> admitted, NodeId node, bool on, StatusDone done);
 // For the node 0, it turns automatic demotion on or off.
 void demote_node(Admitted<Action::kClusterDemote> admitted, NodeId node, bool on, StatusDone done);
+// If there is no controller, accepting the loss first ends the wait of the voters for that node.
 void allow_replacement(Admitted<Action::kClusterReplace> admitted, NodeId node,
                        bool accept_data_loss, StatusDone done);
 void pause_balancing(Admitted<Action::kClusterBalance> admitted, bool paused, StatusDone done);

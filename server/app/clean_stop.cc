@@ -29,10 +29,6 @@ bool has_stopped_cleanly(const Node& node) {
   });
 }
 
-bool has_stopped_cleanly(const storage::StorageShard& first_disk) {
-  return has_row_of_previous_start(first_disk, first_disk);
-}
-
 void record_clean_stop(Node& node) {
   for (const NodeDisk& disk : node.disks->disks()) {
     if (!disk.shard || disk.shard->status().error != ErrorCode::kOk) continue;

@@ -12,9 +12,6 @@ namespace andyx::server {
 // Returns whether every disk has the row of the start before this one. Blocks.
 bool has_stopped_cleanly(const Node& node);
 
-// Does the same for the data directory alone, which has the metadata.
-bool has_stopped_cleanly(const storage::StorageShard& first_disk);
-
 // Submits the rows, which closing the disks makes durable. Call it only if no replica can be
 // outdated. A disk without its row only makes the next start more cautious.
 void record_clean_stop(Node& node);

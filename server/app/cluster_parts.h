@@ -12,6 +12,7 @@
 
 #include "protocol/net/loop.h"
 #include "server/app/commit_times.h"
+#include "server/app/voter_watch.h"
 #include "server/broker/loop/node.h"
 #include "server/broker/replication/node_replication.h"
 #include "server/cluster/clock_watch.h"
@@ -92,6 +93,7 @@ class ClusterParts final : private NodeLinks::Events {
   std::unique_ptr<ClusterController> cluster_;
   std::unique_ptr<Heartbeats> heartbeats_;
   std::unique_ptr<MemberWatch> watch_;
+  VoterWatch voter_watch_{node_, loop_};
   std::unique_ptr<PeerWatch> peer_watch_;
   std::unique_ptr<ClockWatch> clock_;  // uses the links of `peer_watch_`
   CommitTimes commit_times_;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <limits>
 #include <optional>
 #include <string>
 #include <utility>
@@ -10,7 +9,6 @@
 #include "protocol/base/count_text.h"
 #include "raft/host/peer_book.h"
 #include "server/app/applied_metadata.h"
-#include "server/app/clean_stop.h"
 #include "server/app/held_metadata.h"
 #include "server/app/metadata_group.h"
 #include "server/base/log.h"
@@ -126,25 +124,14 @@ raft::HostOptions host_options(const Config& config, const NodeSpec& node,
   constexpr std::uint32_t kElectionTicks = 15;
   options.election_ticks = config.failure_timeout.scale(kElectionTicks);
   options.disk_hang_ms = config.failure_timeout.scale(options.disk_hang_ms);
-  options.voter_wait_ms =
-      config.voter_wait_ms == 0 ? std::numeric_limits<std::uint32_t>::max() : config.voter_wait_ms;
+  constexpr std::uint32_t kPulseMs = 500;
+  options.pulse_ms = config.failure_timeout.scale(kPulseMs);
   options.log = log_raft;
   options.open_store = [opened = std::make_shared<std::unique_ptr<raft::RaftStore>>(
                             std::move(store))](const raft::StoreOptions&) {
     return Result<std::unique_ptr<raft::RaftStore>>(std::move(*opened));
   };
   return options;
-}
-
-// Returns the peers that were offline according to the newest metadata that this node has applied.
-std::vector<raft::PeerId> offline_peers(const storage::StorageShard& shard) {
-  std::vector<raft::PeerId> peers;
-  const auto image = read_applied_image(shard);
-  if (!image || !*image) return peers;
-  for (const NodeRecord& node : (*image)->nodes) {
-    if (!node.alive) peers.push_back(peer_of(node));
-  }
-  return peers;
 }
 
 // There is nobody to take the metadata from. What was only put back too old goes on by itself, with
@@ -332,8 +319,6 @@ Result<StartedMetadata> start_metadata_log(const Config& config, const NodeSpec&
   RaftMetadataLogOptions options{
       .host = host_options(config, node, **membership, std::move(found->store)),
       .refuse_append = refusal_on_full_disk(config, shard)};
-  // After a crash, the disk may be from before those voters returned.
-  if (has_stopped_cleanly(shard)) options.host.absent_voters = offline_peers(shard);
   options.host.tls = tls;
   options.host.secret = {.secrets = config.access.cluster_secret.empty() ? nullptr : secrets,
                          .names = config.access.node_names,

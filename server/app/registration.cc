@@ -17,6 +17,12 @@ namespace {
 constexpr auto kSayAgain = std::chrono::seconds(10);
 constexpr auto kAloneAfter = std::chrono::milliseconds(limits::kControllerSilentMs);
 
+Error hold_for_voters(const std::vector<NodeId>& awaited) {
+  return {.code = ErrorCode::kUnreachable,
+          .message = "the node is starting, and " + awaited_voters_text(awaited),
+          .specific_remedy = "Try again shortly, or send that command to another node."};
+}
+
 }  // namespace
 
 Registration::Registration(Node& node, const ClusterEntry& entry, ClusterParts& parts,
@@ -57,6 +63,7 @@ Status Registration::register_node() {
   const auto began = net::steady_now();
   auto say_at = began + kSayAgain;
   bool looked = false;
+  std::vector<NodeId> awaited;
   while (!registered.wait_for(kLookTime)) {
     // Without its own peer this node never learns that it is registered.
     if (node_.raft != nullptr) {
@@ -76,8 +83,12 @@ Status Registration::register_node() {
         return {};
       }
     }
-    if (now < say_at) continue;
-    say_at += kSayAgain;
+    if (auto missing = node_.introductions->awaited_voters(); missing != awaited) {
+      awaited = std::move(missing);
+      node_.hold.hold(awaited.empty() ? waiting : hold_for_voters(awaited));
+    }
+    if (!awaited.empty() || now < say_at) continue;  // VoterWatch logs the awaited nodes.
+    say_at = now + kSayAgain;
     log::warn("waiting for a controller to register this node",
               {{"leader", node_.controller->leader()},
                {"version", node_.controller->image()->position},

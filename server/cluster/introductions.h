@@ -12,6 +12,7 @@
 #include "protocol/base/error.h"
 #include "protocol/net/threads.h"
 #include "server/cluster/recent_pings.h"
+#include "server/core/cluster/voter_wait.h"
 #include "server/core/cluster/whereabouts.h"
 
 namespace andyx::server {
@@ -50,6 +51,17 @@ class Introductions {
   }
   RecentPings& pings() { return pings_; }
 
+  // Calls `use(VoterWait&)` under the lock, and returns its result.
+  template <typename Use>
+  auto with_voter_wait(Use use) {
+    const auto lock = lock_when_stored();
+    return use(voter_wait_);
+  }
+  // Returns the nodes for which the voters wait before they elect a controller.
+  std::vector<NodeId> awaited_voters();
+  // Ends that wait for a node that has shown that its Raft store is lost or outdated.
+  void note_lost_store(NodeId node);
+
  private:
   // Waits while a promise is being stored, so that it takes effect atomically.
   net::Condition::Lock lock_when_stored();
@@ -58,6 +70,7 @@ class Introductions {
   net::Condition stored_;
   bool storing_ = false;
   Whereabouts whereabouts_;
+  VoterWait voter_wait_;
   std::string promised_list_;
   const Hooks hooks_;
   RecentPings pings_;

@@ -49,6 +49,8 @@ class RaftMetadataLog final : public MetadataLog {
   void status(std::move_only_function<void(raft::NodeStatus)> done);
   void propose_conf_change(raft::ConfChange change, raft::RaftHost::ProposalDone done);
   void transfer_leader(raft::PeerId to);
+  void set_pulsing(bool on) { host_->set_pulsing(on); }
+  void give_up(raft::PeerId voter) { host_->give_up(voter); }
   void add_peer(raft::PeerAddress peer);
   void remove_peer(raft::PeerId peer);
   void on_leader_change(std::function<void(raft::SoftState, raft::Term)> changed);

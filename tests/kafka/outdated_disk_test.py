@@ -11,7 +11,7 @@ from harness.process import ServerFailed
 from support.nodes import Cluster, Node
 from support.raw import record_batch
 from support.records import fetch, on_main, produce, values_of
-from support.snapshots import restore_snapshot, take_snapshot
+from support.snapshots import await_pulses, restore_snapshot, take_snapshot
 from support.timed_messages import consume
 from support.waiting import wait_for
 
@@ -21,7 +21,23 @@ TOPIC = "payments"
 
 
 def start_with_main_on_node_1(start_cluster: Callable[..., Cluster], *options: str) -> Cluster:
-    cluster = start_cluster("--busy-poll-us", "0", *options)
+    return put_main_on_node_1(start_cluster("--busy-poll-us", "0", *options))
+
+
+def start_with_voter_on_node_4(new_cluster: Callable[..., Cluster], *options: str) -> Cluster:
+    """Keeps the only voter apart from the replicas, so that no election waits for a missing node."""
+    cluster = new_cluster("--busy-poll-us", "0", *options, size=4)
+    join = cluster[4].options.index("--join")
+    cluster[4].options[join : join + 2] = ["--roles", "metadata"]
+    cluster[1].options += ["--join", cluster[4].address]
+    for node in cluster.nodes[:3]:
+        node.options += ["--roles", "broker"]
+    cluster[4].start()
+    cluster.start()
+    return put_main_on_node_1(cluster)
+
+
+def put_main_on_node_1(cluster: Cluster) -> Cluster:
     cluster[1].cli("cluster", "balance", "--pause")
     cluster.create_topic(TOPIC)
     cluster[1].cli("subscription", "create", TOPIC, "ledger")
@@ -74,15 +90,18 @@ def give_up_node_2(cluster: Cluster) -> None:
     wait_for(lambda: cluster[1].try_cli(*replace).returncode == 0, "node 2 to be given up")
 
 
-@pytest.mark.parametrize("returning", [(1, 2, 3), (1, 3)])
+@pytest.mark.parametrize("returning", [(1, 2, 3), (4, 1, 3)])
 def test_a_main_from_a_snapshot_truncates_no_other_replica(
-    start_cluster: Callable[..., Cluster], returning: tuple[int, ...]
+    start_cluster: Callable[..., Cluster], new_cluster: Callable[..., Cluster], returning: tuple[int, ...]
 ) -> None:
-    cluster = start_with_main_on_node_1(start_cluster, "--failure-timeout-ms", "4000")
+    if 2 in returning:
+        cluster = start_with_main_on_node_1(start_cluster, "--failure-timeout-ms", "4000")
+    else:
+        cluster = start_with_voter_on_node_4(new_cluster, "--failure-timeout-ms", "4000")
     snapshot = take_snapshot(cluster[1])
     write(cluster, b"second")
     assert consume(cluster[1], TOPIC, "ledger", 2) == ["first", "second"]
-    for node in cluster:
+    for node in reversed(cluster.nodes):
         node.kill()
     restore_snapshot(cluster[1], snapshot)
     start_together(*(cluster[each] for each in returning))
@@ -92,15 +111,16 @@ def test_a_main_from_a_snapshot_truncates_no_other_replica(
     assert consume(cluster[1], TOPIC, "ledger", 1) == ["third"]
 
 
-def test_an_outdated_main_waits_for_the_only_other_complete_replica(start_cluster: Callable[..., Cluster]) -> None:
-    cluster = start_with_main_on_node_1(start_cluster, "--failure-timeout-ms", "4000")
+def test_an_outdated_main_waits_for_the_only_other_complete_replica(new_cluster: Callable[..., Cluster]) -> None:
+    cluster = start_with_voter_on_node_4(new_cluster, "--failure-timeout-ms", "4000")
     take_node_3_out_of_sync(cluster)
     snapshot = take_snapshot(cluster[1])
     write(cluster, b"second")
+    cluster[4].kill()
     cluster[1].kill()
     cluster[2].kill()
     restore_snapshot(cluster[1], snapshot)
-    start_together(cluster[1], cluster[3])
+    start_together(cluster[4], cluster[1], cluster[3])
     await_waiting_main(cluster[1])
 
     cluster.start()
@@ -109,17 +129,18 @@ def test_an_outdated_main_waits_for_the_only_other_complete_replica(start_cluste
 
 @pytest.mark.parametrize("ending", ["replacement", "election", "clean stop"])
 def test_a_partition_returns_although_its_other_complete_replica_never_does(
-    start_cluster: Callable[..., Cluster], ending: str
+    new_cluster: Callable[..., Cluster], ending: str
 ) -> None:
-    cluster = start_with_main_on_node_1(start_cluster)
+    cluster = start_with_voter_on_node_4(new_cluster)
     take_node_3_out_of_sync(cluster)
     write(cluster, b"second")
+    cluster[4].kill()
     cluster[2].kill()
     if ending == "clean stop":
         cluster[1].stop()
     else:
         cluster[1].kill()
-    start_together(cluster[1], cluster[3])
+    start_together(cluster[4], cluster[1], cluster[3])
     if ending == "replacement":
         give_up_node_2(cluster)
     if ending == "election":
@@ -131,16 +152,17 @@ def test_a_partition_returns_although_its_other_complete_replica_never_does(
 
 @pytest.mark.parametrize("is_forced", [False, True])
 def test_a_loss_is_reported_if_the_awaited_replica_returns_too_late(
-    start_cluster: Callable[..., Cluster], is_forced: bool
+    new_cluster: Callable[..., Cluster], is_forced: bool
 ) -> None:
-    cluster = start_with_main_on_node_1(start_cluster)
+    cluster = start_with_voter_on_node_4(new_cluster)
     take_node_3_out_of_sync(cluster)
     snapshot = take_snapshot(cluster[1])
     write(cluster, b"second")
+    cluster[4].kill()
     cluster[1].kill()
     cluster[2].kill()
     restore_snapshot(cluster[1], snapshot)
-    start_together(cluster[1], cluster[3])
+    start_together(cluster[4], cluster[1], cluster[3])
     if is_forced:
         await_waiting_main(cluster[1])
         output = cluster[1].cli("cluster", "elect", TOPIC, "0", "--to", "1", "--accept-data-loss", "--yes")
@@ -161,6 +183,7 @@ def test_two_old_disks_wait_for_the_voter_that_both_list_as_offline(start_cluste
     await_in_sync(cluster, 1, 3)
     write(cluster, b"second")
     snapshot = take_snapshot(cluster[1])
+    await_pulses(cluster[3])
     cluster[3].kill()
     cluster[2].start()
     await_in_sync(cluster, 1, 2)

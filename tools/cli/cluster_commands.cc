@@ -200,7 +200,9 @@ Outcome run_cluster_demote(Session& session, const ClusterDemote& command) {
 Outcome run_command(Session& session, const ClusterReplace& command) {
   client::Admin admin = session.client.admin();
   const Status checked = admin.node_replace(command.node, false);
-  const bool lossy = !checked && checked.error().code == ErrorCode::kDataLoss;
+  // Without a controller, the loss is unknown, and accepting it can end the wait of the voters.
+  const bool lossy = !checked && (checked.error().code == ErrorCode::kDataLoss ||
+                                  checked.error().code == ErrorCode::kNoController);
   if (!checked && !(lossy && command.accept_data_loss)) return std::unexpected(checked.error());
   const std::string name = node_name(command.node);
   const std::string loss = lossy ? checked.error().message : std::string();

@@ -79,8 +79,8 @@ void add_node_commands(CLI::App& group, ClusterValues& values, Chosen& chosen) {
   add_demote_command(group, chosen);
   CLI::App& replace = add_command(
       group, "replace",
-      "Check or allow that a node whose disk is lost restarts with an empty data directory", chosen,
-      values.replace);
+      "Give up a node whose disk is lost, so that the cluster stops waiting for it and it can restart with an empty data directory",
+      chosen, values.replace);
   add_node(replace, values.replace.node);
   replace.add_flag(
       "--accept-data-loss", values.replace.accept_data_loss,

@@ -182,6 +182,11 @@ Problems cluster_problems(const ClusterCondition& cluster, const std::vector<Nod
       lost.effects.push_back(
           fmt::format("These nodes do not respond: {}.", fmt::join(silent, ", ")));
     lost.nodes = silent;
+    // Only a wait for certain voters has nodes.
+    if (!why.empty() && !why.front().nodes.empty()) {
+      lost.nodes = why.front().nodes;
+      lost.remedy = why.front().remedy;
+    }
   }
   add_availability_problems(reported, all);
   add_effects_of_failed_disks(reported);

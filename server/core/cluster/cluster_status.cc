@@ -11,6 +11,7 @@
 #include "server/core/cluster/affected_topics.h"
 #include "server/core/cluster/member_problems.h"
 #include "server/core/cluster/problem_kinds.h"
+#include "server/core/cluster/voter_wait.h"
 #include "server/core/cluster/voters.h"
 #include "server/core/cluster/zones.h"
 
@@ -114,6 +115,18 @@ std::string advice_without_controller(const Image& image, const ClusterFacts& fa
          (brief ? ""
                 : ". If a majority of them is permanently lost, run andyx-server metadata "
                   "force-recover");
+}
+
+Problem controller_problem(const Image& image, const ClusterFacts& facts) {
+  if (facts.awaited_voters.empty()) {
+    return {problems::kNoController, "the controller did not respond: " + facts.silence +
+                                         "; this status is the last one received. " +
+                                         advice_without_controller(image, facts)};
+  }
+  Problem wait(problems::kNoController, awaited_voters_text(facts.awaited_voters),
+               awaited_voters_error(facts.awaited_voters).specific_remedy);
+  wait.nodes = facts.awaited_voters;
+  return wait;
 }
 
 // Returns the online nodes that have sent no heartbeat to this controller, or that their observers
@@ -336,9 +349,7 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
     }
     note_feature_level(image, facts, all);
   } else if (!facts.hold) {
-    all.emplace_back(problems::kNoController, "the controller did not respond: " + facts.silence +
-                                                  "; this status is the last one received. " +
-                                                  advice_without_controller(image, facts));
+    all.push_back(controller_problem(image, facts));
     all.emplace_back(
         problems::kNoController,
         "until there is a controller, a partition cannot be read if its main is offline, and confirms nothing if an in-sync replica is offline");

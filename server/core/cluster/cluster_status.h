@@ -30,6 +30,7 @@ struct ClusterFacts {
   std::optional<Error> hold{};              // why `self` does not serve clients
   std::vector<std::string> backup_notes{};  // only the controller has any
   Findings findings{};
+  std::vector<NodeId> awaited_voters{};  // without which no controller is elected
 };
 
 // Removes what no longer holds from the controller's latest reports. Of an offline node, only the

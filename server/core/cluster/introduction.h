@@ -82,6 +82,7 @@ struct ProbeAnswer {
   NodeCard card;
   // The caller lacks a part of its WAL, but each of its partitions has another in-sync replica.
   bool is_replaceable = false;
+  std::vector<NodeId> awaited{}, given_up{};  // see VoterWait
 };
 
 // An address to probe, and the result.

@@ -19,6 +19,7 @@ cluster_core_sources = files(
   'safe_to_stop.cc',
   'findings.cc',
   'verdicts.cc',
+  'voter_wait.cc',
   'voters.cc',
   'whereabouts.cc',
   'affected_topics.cc',

@@ -4,6 +4,7 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 from support.nodes import Node
@@ -17,6 +18,18 @@ def _copy(source: Path, target: Path) -> None:
 def _is_paused(pid: int) -> bool:
     states = [stat.read_text().rpartition(")")[2].split()[0] for stat in Path(f"/proc/{pid}/task").glob("*/stat")]
     return set(states) == {"T"}
+
+
+def await_pulses(node: Node, interval_s: float = 0.5) -> None:
+    """Waits until a voter that has stopped before the call lags behind this one by more than a power cut could explain.
+
+    The interval grows with --failure-timeout-ms. Every pulse rewrites the watermark, but so does a change of the metadata.
+    """
+    watermark = node.data / "raft" / "watermark"
+    for _ in range(3):
+        time.sleep(interval_s)
+        before = watermark.read_bytes()
+        wait_for(lambda before=before: watermark.read_bytes() != before, "a pulse")
 
 
 def take_snapshot(node: Node) -> Path:

@@ -19,6 +19,8 @@ class MemoryLogStorage final : public LogStorage {
 
   void set_hard_state(const HardState& hard) { hard_ = hard; }
   const HardState& hard_state() const { return hard_; }
+  void set_pulse(const Pulse& pulse) { pulse_ = pulse; }
+  const Pulse& pulse() const { return pulse_; }
   // Replaces everything by the snapshot; false (and nothing done) when it is not newer.
   bool apply_snapshot(SnapshotPtr snapshot);
   // Records that the state machine at `index` is `data`, for later snapshot(); keeps the entries.
@@ -31,6 +33,7 @@ class MemoryLogStorage final : public LogStorage {
 
  private:
   HardState hard_;
+  Pulse pulse_;
   SnapshotPtr snapshot_;
   std::vector<Entry> entries_;  // [0] stands for the entry before first_index: term and index only
 };

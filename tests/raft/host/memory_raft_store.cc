@@ -47,6 +47,7 @@ void MemoryRaftStore::write(StoreWrite write, Done done) {
               if (write.snapshot) log.apply_snapshot(write.snapshot);
               if (!write.entries.empty()) log.append(write.entries);
               if (write.hard) log.set_hard_state(*write.hard);
+              if (write.pulse) log.set_pulse(*write.pulse);
             },
         .done = std::move(done),
         .bytes = bytes,

@@ -33,6 +33,10 @@ class MemoryDisk {
     std::lock_guard lock(mutex_);
     return log_.first_index();
   }
+  Pulse pulse() {
+    const std::lock_guard lock(mutex_);
+    return log_.pulse();
+  }
 
  private:
   friend class MemoryRaftStore;
@@ -64,6 +68,7 @@ class MemoryRaftStore final : public RaftStore {
                                                       std::uint64_t max_bytes) const override;
   std::expected<SnapshotPtr, LogFault> snapshot() const override;
 
+  Pulse pulse() const override { return disk_->pulse(); }
   void write(StoreWrite write, Done done) override;
   void save_snapshot(SnapshotPtr snapshot, Done done) override;
   void compact(Index index) override;

@@ -10,6 +10,7 @@ raft_host_test_sources = files(
   'fault_test.cc',
   'host_test.cc',
   'parts_test.cc',
+  'pulse_source_test.cc',
   'stopped_process_test.cc',
   'voter_process.cc',
   'wire_test.cc',

@@ -64,6 +64,7 @@ void check_equal(const Message& one, const Message& other) {
   CHECK(one.transfer == other.transfer);
   CHECK(one.context == other.context);
   CHECK(one.tick == other.tick);
+  CHECK(one.pulse == other.pulse);
   REQUIRE(one.entries.size() == other.entries.size());
   for (std::size_t i = 0; i < one.entries.size(); ++i) {
     CHECK(one.entries[i].term == other.entries[i].term);
@@ -82,6 +83,7 @@ Message random_message(std::mt19937_64& random) {
   Message message{.type = kTypes[random() % std::size(kTypes)], .from = 7, .to = 9};
   message.term = 100 + random() % 1000;
   message.log_term = random() % 100;
+  message.pulse = {random() / 2, random() % 2 == 0, random() % 2 == 0};
   message.index = random() >> 20;
   message.commit = random();
   message.reject = random() % 2 == 0;

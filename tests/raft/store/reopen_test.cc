@@ -6,6 +6,20 @@ using namespace andyx;
 using namespace andyx::raft;
 using namespace andyx::raft::test;
 
+TEST_CASE("a store keeps its last pulse through later writes and a close") {
+  const TempDir directory;
+  const StoreOptions options = options_at(directory.path() + "/store");
+  constexpr Pulse kLast{.number = 8, .is_bare = true, .is_latest = true};
+  {
+    auto store = open_or_fail(options);
+    CHECK(store->pulse() == Pulse{});
+    write_and_wait(*store, {.pulse = Pulse{.number = 7}});
+    store->write({.pulse = kLast}, [] {});
+    store->write({.hard = HardState{.term = 3}, .entries = entries_from(1, 4, 3)}, [] {});
+  }
+  CHECK(open_or_fail(options)->pulse() == kLast);
+}
+
 TEST_CASE("a closed store opens as it was, with what needed no sync") {
   const TempDir directory;
   const StoreOptions options = options_at(directory.path() + "/deep/store");

@@ -6,7 +6,7 @@
 namespace andyx::simulation {
 
 const sim::Faults& injected_faults();
-// Raft has no build with faults, so this one is injected through the configuration of the nodes.
+// Raft has no build with faults, so this one is injected through the pulse in the simulated stores.
 inline bool votes_without_waiting = false;
 
 }  // namespace andyx::simulation

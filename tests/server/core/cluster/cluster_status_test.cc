@@ -293,6 +293,9 @@ TEST_CASE("force-recover is suggested only after a long time without a controlle
   CHECK(says(summary_of(image, facts), "force-recover"));
   CHECK(status_word(*image.find_node(1), facts) == "online");
   CHECK(status_word(*image.find_node(2), facts) == "unknown");
+  facts.awaited_voters = {2};
+  CHECK_FALSE(says(summary_of(image, facts), "force-recover"));
+  CHECK(says(summary_of(image, facts), "cluster replace 2 --accept-data-loss"));
 }
 
 TEST_CASE("a cluster is not online until the joining nodes are voters") {

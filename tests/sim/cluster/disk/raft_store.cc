@@ -3,6 +3,7 @@
 #include <deque>
 
 #include "protocol/net/threads.h"
+#include "tests/sim/cluster/injected_faults.h"
 
 namespace andyx::simulation {
 namespace {
@@ -35,11 +36,16 @@ class SimulatedRaftStore final : public raft::RaftStore {
   }
   Read<raft::SnapshotPtr> snapshot() const override { return view_.snapshot(); }
 
+  raft::Pulse pulse() const override {
+    if (!votes_without_waiting) return view_.pulse();
+    return {.number = view_.pulse().number, .is_bare = true, .is_latest = true};
+  }
   void write(raft::StoreWrite write, Done done) override {
     Task task{.done = std::move(done), .needs_sync = write.sync || write.snapshot};
     for (const raft::Entry& entry : write.entries) task.bytes += entry.encoded_bytes();
     task.change = [written = std::move(write)](Log& log) {
       if (written.hard) log.set_hard_state(*written.hard);
+      if (written.pulse) log.set_pulse(*written.pulse);
       if (written.snapshot) log.apply_snapshot(written.snapshot);
       log.append(written.entries);
     };

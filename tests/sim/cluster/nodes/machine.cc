@@ -2,7 +2,6 @@
 
 #include "protocol/net/threads.h"
 #include "server/app/server.h"
-#include "tests/sim/cluster/injected_faults.h"
 #include "tests/sim/cluster/runtime/history.h"
 #include "tests/sim/cluster/runtime/network.h"
 
@@ -49,7 +48,6 @@ void Machine::start_if_released() {
 }
 
 void Machine::run_server() {
-  if (votes_without_waiting) config_.voter_wait_ms = 1;
   auto started = server::Server::start(config_, disk_);
   if (!started) {
     if (!may_fail_ && !is_leaving_) violation("start-failed", "{}", started.error().message);
