@@ -126,7 +126,8 @@ void attach_consumer(Admitted<Action::kSubscribe> admitted, ConsumerRequest requ
                   .session = request.session,
                   .connection = session.id(),
                   .priority = request.priority,
-                  .take_over = request.take_over},
+                  .take_over = request.take_over,
+                  .arrived_ns = net::monotonic_ns()},
       .place = {&here, session.id(), session.peer(), net::wall_time_us()}};
   here.node().controller->propose_subscription(
       {.topic = (*topic)->name,

@@ -46,6 +46,12 @@ Result<std::vector<std::uint64_t>> CoordinatorCore::in_the_way(const AttachReque
                 ? "To share the work among several consumers, use the subscription type queue. To keep a standby, use the type failover. You can alter the type of an existing subscription. Otherwise, stop that consumer or take over from it."
                 : "Use a different consumer name, or take over from that consumer.");
       }
+      // The request has waited, so its client may have died and the other may be its successor. A
+      // client that is alive asks again.
+      if (request.arrived_ns < consumer.arrived_ns) {
+        return fail(ErrorCode::kNotMain, "consumer '" + other.name + "' attached to subscription " +
+                                             subscription_ + " while the take-over waited");
+      }
     }
     leave.push_back(epoch);
   }
@@ -63,7 +69,8 @@ Result<CoordinatorCore::Attached> CoordinatorCore::attach(AttachRequest request)
   if (!leave) return std::unexpected(leave.error());
   Attached attached{.attach_epoch = next_epoch_++, .actions = {}};
   Consumer consumer{.face = {attached.attach_epoch, request.name, request.session,
-                             request.connection, request.priority}};
+                             request.connection, request.priority},
+                    .arrived_ns = request.arrived_ns};
   std::vector<std::uint64_t>& former = consumer.former_connections;
   for (const std::uint64_t epoch : *leave) {
     const auto found = consumers_.find(epoch);
@@ -82,8 +89,8 @@ Result<CoordinatorCore::Attached> CoordinatorCore::attach(AttachRequest request)
     // A late copy of a resent request replaces the attachment that its client is using. That client
     // attaches again after kNotMain, but would stop after kStaleAttach.
     ErrorCode code = again ? ErrorCode::kNotMain : ErrorCode::kStaleAttach;
-    // Clients up to 0.3.0 derive the session from their seed, so several can share one. Unlike
-    // the connection of a late copy, each of theirs keeps returning.
+    // Clients choose their sessions, so several can share one by mistake. Unlike the connection of
+    // a late copy, each of theirs keeps returning.
     constexpr std::ptrdiff_t kMaxReturns = 4;
     if (again && std::ranges::count(former, request.connection) >= kMaxReturns &&
         std::ranges::count(former, left.connection) >= kMaxReturns) {

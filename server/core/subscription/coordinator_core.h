@@ -39,6 +39,7 @@ struct AttachRequest {
   std::uint64_t connection = 0;  // the shell's token of its connection
   std::int32_t priority = 0;     // failover only
   bool take_over = false;        // who is in the way is detached
+  std::uint64_t arrived_ns = 0;  // when the request reached this node, by its monotonic clock
 };
 
 struct AttachedConsumer {
@@ -110,6 +111,7 @@ class CoordinatorCore {
   static constexpr std::size_t kRememberedConnections = 256;
   struct Consumer {
     AttachedConsumer face;
+    std::uint64_t arrived_ns = 0;
     // The last kRememberedConnections connections that this session has switched away from.
     std::vector<std::uint64_t> former_connections{};
     // Of rebalance().

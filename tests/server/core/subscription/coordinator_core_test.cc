@@ -64,6 +64,20 @@ TEST_CASE("unique: take-over detaches the present consumer and gives everything 
   CHECK(core.grants(alice).empty());
 }
 
+TEST_CASE("a take-over that has waited does not detach a consumer that asked later") {
+  auto core = make(SubscriptionType::unique);
+  const auto successor = core.attach({.name = "worker", .session = 22, .arrived_ns = 200});
+  REQUIRE(successor.has_value());
+  AttachRequest waited{.name = "worker", .session = 11, .take_over = true, .arrived_ns = 100};
+  const auto late = core.attach(waited);
+  REQUIRE_FALSE(late.has_value());
+  CHECK(late.error().code == ErrorCode::kNotMain);
+  CHECK(core.attached(successor->attach_epoch));
+  waited.arrived_ns = 300;
+  CHECK(core.attach(waited).has_value());
+  CHECK_FALSE(core.attached(successor->attach_epoch));
+}
+
 TEST_CASE("the same session takes its own place under newer epochs, with the same partitions") {
   for (const auto type : {SubscriptionType::unique, SubscriptionType::failover}) {
     auto core = make(type, 5);
