@@ -9,10 +9,12 @@ constexpr Time kHungDiskPoll = 50 * kMs;
 
 }  // namespace
 
-Status Device::sync(const std::function<bool()>& gives_up) {
+Status Device::sync(const std::function<bool()>& gives_up, std::uint64_t bytes) {
   const Time latency =
       rng.between(typical_sync_ / 2, rng.one_in(200) ? 40 * kMs : 2 * typical_sync_);
-  sleep(latency + rng.between(0, faults.longest_delay));
+  const Time transfer =
+      faults.bytes_per_second == 0 ? 0 : bytes * kSecond / faults.bytes_per_second;
+  sleep(latency + transfer + rng.between(0, faults.longest_delay));
   while (faults.syncs_hang) {
     if (gives_up && gives_up()) return fail(ErrorCode::kIo, "a sync is stalled");
     sleep(kHungDiskPoll);

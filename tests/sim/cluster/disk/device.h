@@ -14,6 +14,7 @@ enum class Space : std::uint8_t { kPlenty, kNoAppends, kNoReplacements, kNoReser
 
 struct DeviceFaults {
   Time longest_delay = 0;
+  std::uint64_t bytes_per_second = 0;  // 0: unlimited
   bool syncs_hang = false, reads_hang = false, syncs_fail = false;
   Space space = Space::kPlenty;
 };
@@ -22,8 +23,9 @@ class Device {
  public:
   explicit Device(Rng random) : rng(random), typical_sync_(Time{100} << rng.below(7)) {}
 
-  // Blocks for one sync. While the disk hangs, it polls `gives_up`, and fails if that returns true.
-  Status sync(const std::function<bool()>& gives_up = {});
+  // Blocks for one sync, which writes `bytes` of messages. While the disk hangs, it polls
+  // `gives_up`, and fails if that returns true.
+  Status sync(const std::function<bool()>& gives_up = {}, std::uint64_t bytes = 0);
   // Blocks for one read.
   void read();
 

@@ -122,6 +122,9 @@ class SimulatedDisk final : public Disk {
   }
 
   void slow_down(Time longest) override { device_.faults.longest_delay = longest; }
+  void limit_throughput(std::uint64_t bytes_per_second) override {
+    device_.faults.bytes_per_second = bytes_per_second;
+  }
   void hang() override {
     device_.faults.syncs_hang = true;
     device_.faults.reads_hang = device_.rng.one_in(3);

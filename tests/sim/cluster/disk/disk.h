@@ -45,6 +45,8 @@ class Disk : public server::NodeStorage {
   virtual void hang() = 0;                   // syncs stall, and sometimes reads too
   virtual void fail_syncs() = 0;             // this fences the stores, and a start fails with kIo
   virtual void fill() = 0;                   // appends fail with kDiskFull
+  // Makes a sync take longer the more messages it writes. 0 removes the limit.
+  virtual void limit_throughput(std::uint64_t bytes_per_second) = 0;
   // If a store was fenced, as a shard also is by a stall of 10 s, Server::wait_for_end() then
   // returns kRestart.
   virtual void heal() = 0;

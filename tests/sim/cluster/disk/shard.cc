@@ -179,6 +179,7 @@ class SimulatedShard final : public storage::StorageShard {
     status.disk_bytes = view_->bytes();
     if (space == Space::kPlenty) status.free_bytes = kCapacityBytes - status.disk_bytes;
     if (space == Space::kNoAppends) status.free_bytes = options_.min_free_bytes / 2;
+    status.written_bytes = written_bytes_;
     status.syncs = syncs_;
     status.last_sync_us = last_sync_;
     status.sync_running_us = sync_began_ ? std::max<Time>(1, now() - *sync_began_) : 0;
@@ -313,7 +314,12 @@ class SimulatedShard final : public storage::StorageShard {
       for (storage::QueuedGroup& queued : groups) content.write(queued);
       for (const Change& change : changes) (void)change(content);
     };
-    if (!sync()) return;
+    std::uint64_t bytes = 0;
+    for (const storage::QueuedGroup& queued : round_) {
+      for (const auto& append : queued.group.appends) bytes += append.batch.size();
+    }
+    if (!sync(bytes)) return;
+    written_bytes_ += bytes;
     stored_->settle(true);
     for (storage::QueuedGroup& queued : round_) view_->apply(queued);
     answer(round_, ErrorCode::kOk);
@@ -346,12 +352,13 @@ class SimulatedShard final : public storage::StorageShard {
   }
 
   // Returns false if the shard is fenced. The write may be on the disk even then.
-  bool sync() {
+  bool sync(std::uint64_t bytes = 0) {
     sync_began_ = now();
-    const Status synced = device_.sync([this] {
+    const auto gives_up = [this] {
       if (now() - *sync_began_ > options_.hung_sync_ms * kMs) fence("a disk write has stalled");
       return !health_ && is_closing_;
-    });
+    };
+    const Status synced = device_.sync(gives_up, bytes);
     last_sync_ = now() - *std::exchange(sync_began_, std::nullopt);
     ++syncs_;
     if (!synced) fence(synced.error().message);
@@ -395,7 +402,7 @@ class SimulatedShard final : public storage::StorageShard {
   bool is_closing_ = false;
   std::optional<Time> sync_began_;
   Time last_sync_ = 0;
-  std::uint64_t syncs_ = 0;
+  std::uint64_t syncs_ = 0, written_bytes_ = 0;
   Fiber* idle_writer_ = nullptr;
   net::Thread writer_;
 };
