@@ -53,7 +53,7 @@ void add_options(CLI::App& app, Arguments& arguments) {
          "A calm run has no faults, and a planned one has only an operator's changes.")
       ->check(CLI::IsMember(profiles));
   app.add_option("--nodes", scenario.nodes, "The nodes at the start.")
-      ->check(CLI::IsMember({1, 3, 4, 5}));
+      ->check(CLI::IsMember({1, 2, 3, 4, 5, 6, 9}));
   std::vector<std::string> workloads{std::string(combined_workload().name)};
   for (const auto& kinds : {native_workloads(), kafka_workloads(), key_workloads()}) {
     for (const WorkloadKind& kind : kinds) workloads.emplace_back(kind.name);

@@ -69,10 +69,10 @@ class SeedsTest(unittest.TestCase):
         self.assertEqual(chosen(f"--without {first}"), others)
 
     def test_bad_arguments_are_rejected(self):
-        for arguments in ["--seed -1", "--runs 0", "--nodes 2", "--faults kil", "--workloads none", "--profile wild"]:
+        for arguments in ["--seed -1", "--runs 0", "--nodes 0", "--faults kil", "--workloads none", "--profile wild"]:
             with self.subTest(arguments):
                 self.simulate(arguments, status=2)
-        for arguments in ["--profile planned --faults kill", "--nodes 1 --faults split"]:
+        for arguments in ["--profile planned --faults kill", "--nodes 1 --faults split", "--nodes 2 --faults kill"]:
             self.assertIn("FAILED usage", self.simulate(arguments, status=1))
 
 

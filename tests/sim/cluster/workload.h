@@ -1,6 +1,7 @@
 // The contract between a run and its clients. A workload has its own topics, clients and checks.
 #pragma once
 
+#include <array>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -21,10 +22,12 @@ enum class Profile : std::uint8_t {
   kFaulty,
 };
 
+inline constexpr std::array kZones{"zone-a", "zone-b", "zone-c"};
+
 // What the seed has decided before the run begins.
 struct Plan {
   Profile profile = Profile::kFaulty;
-  std::uint32_t nodes = 3;  // at the start: 1, or 3 to 5; a larger cluster keeps at least 3
+  std::uint32_t nodes = 3;  // at the start; a cluster of more than 3 keeps at least 3
   // A disk can be wiped, corrupted or removed, but only while the other replicas are complete.
   // Topics with fewer than three replicas must not be used then.
   bool loses_disks = false;
@@ -38,6 +41,8 @@ struct Plan {
   bool is_large = false;                // see run_at_scale()
   std::vector<std::string> features{};  // of the combined workload
   bool only_kills_nodes = false;        // so a worker can always reconnect in time
+  std::vector<std::string> zones{};     // of the first nodes; every other node has its own
+  Time distance = 0;  // between the first of kZones and the others, in each direction
   server::QueueLimits queue_limits{};
   bool limits_queue_size = false;  // Those limits can keep a job from running.
 };

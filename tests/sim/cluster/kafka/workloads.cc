@@ -5,7 +5,7 @@ namespace andyx::simulation::kafka {
 void KafkaWorkload::create_topic(const std::string& name, const Configs& configs) {
   api::CreateTopicsRequest request;
   request.topics.push_back(
-      {name, kPartitions, static_cast<std::int16_t>(world_.plan().nodes == 1 ? 1 : 3)});
+      {name, kPartitions, static_cast<std::int16_t>(std::min(world_.plan().nodes, 3U))});
   for (const auto& [key, value] : configs) request.topics[0].configs.push_back({key, value});
   Client client(world_);
   Channel(client).retry(request, 7, {Code::kTopicAlreadyExists});

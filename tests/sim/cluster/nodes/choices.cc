@@ -50,6 +50,44 @@ std::vector<FaultKind> draw_faults(Profile profile, const std::vector<std::strin
   return kinds;
 }
 
+// Six or nine nodes can be in three zones, with any order of their ids. A seed that draws such a
+// cluster has no other fault, which keeps its run short.
+void choose_zones(const ScenarioOptions& options, Choices& choices) {
+  Plan& plan = choices.plan;
+  const auto needs_many_nodes = [](const FaultKind& kind) {
+    return kind.name == "zones" || kind.name == "uneven-load";
+  };
+  const auto kind = std::ranges::find_if(choices.faults, needs_many_nodes);
+  const bool has_kind = kind != choices.faults.end() && plan.profile == Profile::kFaulty;
+  Rng rng = random_stream("zones");
+  if (has_kind && !options.nodes) plan.nodes = rng.pick<std::uint32_t>({6, 6, 9});
+  if (plan.nodes < 6) return;
+  if (has_kind && options.faults.empty()) choices.faults = {*kind};
+  const bool needs_zones = std::ranges::count(choices.faults, "zones", &FaultKind::name) > 0;
+  if (!needs_zones && !rng.one_in(3)) return;
+  for (std::size_t node = 0; node < plan.nodes; ++node)
+    plan.zones.emplace_back(kZones.at(node % kZones.size()));
+  if (!rng.one_in(3)) {
+    for (std::size_t node = 1; node < plan.nodes; ++node)
+      std::swap(plan.zones[node], plan.zones[rng.below(node + 1)]);
+  }
+  if (needs_zones && choices.faults.size() == 1 && rng.one_in(4))
+    plan.distance = rng.between(60 * kMs, 120 * kMs);
+  milestone("zones {}", fmt::format("{}", fmt::join(plan.zones, ",")));
+}
+
+// The other faults would lose what two nodes do not promise to keep, so a seed omits them.
+void choose_two_nodes(const ScenarioOptions& options, Choices& choices) {
+  const auto is_other = [](const FaultKind& kind) { return kind.name != "power-cuts"; };
+  Plan& plan = choices.plan;
+  const bool is_possible = !options.nodes && plan.nodes <= 5 && plan.profile == Profile::kFaulty &&
+                           !std::ranges::all_of(choices.faults, is_other) &&
+                           (options.faults.empty() || choices.faults.size() == 1);
+  if (is_possible && random_stream("two nodes").one_in(5)) plan.nodes = 2;
+  if (plan.nodes == 2 && std::erase_if(choices.faults, is_other) > 0 && !options.faults.empty())
+    violation("usage", "two nodes permit only the fault power-cuts");
+}
+
 // With few features, the checks accept few explanations. With many, more of them interact.
 void choose_features(const ScenarioOptions& options, Choices& choices) {
   Plan& plan = choices.plan;
@@ -107,6 +145,8 @@ Choices choose_run(const ScenarioOptions& options) {
   plan.profile = options.profile.value_or(plan.profile);
 
   if (options.faults.empty()) choices.faults = draw_faults(plan.profile, options.omitted_faults);
+  choose_zones(options, choices);
+  choose_two_nodes(options, choices);
   std::erase_if(choices.faults, [&](const FaultKind& kind) {
     const bool is_excluded = plan.profile == Profile::kCalm || plan.nodes < kind.min_nodes ||
                              (plan.profile == Profile::kPlanned && !kind.is_planned);
@@ -120,7 +160,7 @@ Choices choose_run(const ScenarioOptions& options) {
   for (const FaultKind& kind : choices.faults) {
     if (kind.name == "full-queue") plan.queue_limits.all_due = 2;
     if (kind.name == "kill") plan.only_kills_nodes = choices.faults.size() == 1;
-    if (kind.loses_disks()) plan.loses_disks = true;
+    if (kind.loses_disks() && plan.nodes > 1) plan.loses_disks = true;
     if (kind.name.ends_with("one-of-disks") || kind.is_disk_drill()) plan.has_several_disks = true;
     if (kind.name == "removed-broker-returns") plan.has_spare_broker = true;
     if (kind.name == "reset-main" || kind.name == "probe-main") plan.probes_mains = true;

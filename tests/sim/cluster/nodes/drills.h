@@ -25,6 +25,27 @@ bool restore_outdated_disk(const Fault& fault);
 // The same with a snapshot whose last record is of a later epoch, but was never committed.
 bool restore_rival_snapshot(const Fault& fault);
 
+// power_cuts.cc
+
+// Stops the nodes up to a minute apart. One of them then returns late or never.
+bool cut_power_in_turn(const Fault& fault);
+
+// side_clusters.cc: each drill has a cluster of its own.
+
+// Returns all replicas of a key to snapshots, or creates its topic again.
+bool roll_back_keys(const Fault& fault);
+// Creates a topic while two of three brokers are down. The third then loses its disk.
+bool leave_one_broker(const Fault& fault);
+// Lets nodes join a first node that does not list them. That node then loses its disk.
+bool omit_first_join(const Fault& fault);
+
+// wrong_clocks.cc
+
+// Starts a node twice, with a wrong clock and any kind of disk, while another may be absent.
+bool start_with_wrong_clock(const Fault& fault);
+// Sends jobs with a delay or a time to live from a host whose clock is wrong.
+bool produce_with_wrong_clock(const Fault& fault);
+
 // removed_node.cc: a removed node keeps running or starts again, with or without a network.
 
 bool restart_removed_broker(const Fault& fault);  // it has only the broker role
@@ -36,6 +57,27 @@ bool restart_removed_node(const Fault& fault);
 bool make_node_sick(const Fault& fault);
 // Slows all nodes down alike, which must demote none.
 bool slow_down_all_nodes(const Fault& fault);
+
+// sick_links.cc
+
+// Makes the links of one node fail or slow down one after another.
+bool stagger_onset(const Fault& fault);
+// Separates two nodes, which both reach all others.
+bool cut_link(const Fault& fault);
+// Slows a zone down, separates two zones, or checks the zone of Plan::distance.
+bool disturb_zones(const Fault& fault);
+
+// sick_restarts.cc: jobs are running meanwhile.
+
+// Restarts a demoted node, its observers or the controller.
+bool restart_while_sick(const Fault& fault);
+// Cuts the main of a queue off from the other nodes, but not from its workers.
+bool cut_off_queue(const Fault& fault);
+
+// uneven_load.cc
+
+// Saturates the disks of one or two partitions, and then makes one of them ten times slower.
+bool load_unevenly(const Fault& fault);
 
 // stalled_work.cc: work that stalls is listed as a problem, until its remedy is followed.
 

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "protocol/net/threads.h"
 #include "server/app/metadata_recovery.h"
 #include "server/broker/assembly/broker_loop.h"
 #include "server/broker/replica/partition.h"
@@ -11,6 +12,7 @@
 #include "tests/sim/cluster/nodes/disaster.h"
 #include "tests/sim/cluster/nodes/drills.h"
 #include "tests/sim/cluster/nodes/total_corruption.h"
+#include "tests/sim/cluster/nodes/user.h"
 #include "tests/sim/cluster/runtime/network.h"
 
 namespace andyx::simulation {
@@ -58,6 +60,22 @@ bool can_lose_disk(Cluster& cluster) {
     }
   }
   return true;
+}
+
+bool commits_on_two_disks(Cluster& cluster) {
+  const auto image = cluster.image();
+  for (const server::Topic& topic : image->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      if (record.min_in_sync < 2) return false;
+    }
+  }
+  return can_lose_disk(cluster);
+}
+
+std::function<void()> snapshot_one_disk(const Machine& node, Rng& rng) {
+  const auto& additional = node.disk().additional();
+  Disk& disk = additional.empty() || rng.one_in(2) ? node.disk() : *rng.pick(additional);
+  return disk.snapshot(Disk::Extent::kShard);
 }
 
 namespace {
@@ -614,8 +632,16 @@ bool replace_dead_node(const Fault& fault) {
   if (fault.admin.move() && eventually(3 * kSecond, choose_moving_node)) count("node.died-in-move");
   victim->kill();
   fault.hold(victim->host());
+  // If other faults have hit the remaining nodes, they may be waiting for this one.
+  bool is_removed = false;
+  const net::Thread giving_it_up([&] {
+    const User user(fault.clients.native_addresses());
+    while (!eventually(30 * kSecond, [&] { return is_removed; }))
+      static_cast<void>(user.attempt(giving_up(victim->id())));
+  });
   if (fault.cluster.members().size() == 3) fault.admin.add_node();
   fault.admin.drain_and_remove(*victim);
+  is_removed = true;
   return true;
 }
 
@@ -642,10 +668,16 @@ std::span<const FaultKind> fault_kinds() {
       {"power-loss", take_down<&Machine::cut_power>},
       {"power-loss-all", cut_all_power, kAny, 300, 2},
       {"shut-down-in-turn", shut_down_in_turn, kAlone, 200, 1, 3},
+      {"power-cuts", cut_power_in_turn, kAlone, 120, 2},
+      {"rolled-back-keys", roll_back_keys, kFinal, 60, 1},
+      {"one-broker-left", leave_one_broker, kFinal, 20, 1},
+      {"first-without-join", omit_first_join, kFinal, 10, 1},
       {"pause", pause_node},
       {"busy-machine", delay_threads},
       {"clock-error", misadjust_clock, kAny, 200},
       {"wrong-clock", set_wrong_clock, kAlone, 200, 2, 3},
+      {"clock-at-start", start_with_wrong_clock, kAlone, 70, 1, 3},
+      {"producer-clock", produce_with_wrong_clock, kFinal, 60, 1},
       {"long-stop", stop_for_days, kAlone, 80, 1},
       {"idle", idle_for_days, kAlone, 100, 1, 1, true},
 
@@ -666,6 +698,12 @@ std::span<const FaultKind> fault_kinds() {
 
       {"sick-node", make_node_sick, kAlone, 120, 1, 3},
       {"slow-cluster", slow_down_all_nodes, kAlone, 30, 1, 3},
+      {"staggered-onset", stagger_onset, kAlone, 50, 1, 3},
+      {"cut-link", cut_link, kAlone, 20, 1, 3},
+      {"zones", disturb_zones, kAlone, 30, 1, 6},
+      {"uneven-load", load_unevenly, kAlone, 20, 1, 3},
+      {"sick-restarts", restart_while_sick, kAlone, 30, 1, 3},
+      {"cut-off-queue", cut_off_queue, kAlone, 40, 1, 3},
 
       {"slow-disk", slow_down_disk, kAny, 500},
       {"hung-disk", break_disk<&Disk::hang, 14>, kAny, 300, 3},

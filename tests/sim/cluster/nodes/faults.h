@@ -30,6 +30,13 @@ struct Fault {
 std::vector<Machine*> shuffled_members(const Fault& fault);
 // Returns whether every partition has three replicas in sync.
 bool can_lose_disk(Cluster& cluster);
+// Returns whether, in addition, no partition can commit on one disk. Otherwise, the product makes
+// no promise for an outdated disk.
+bool commits_on_two_disks(Cluster& cluster);
+// Returns a function that restores the logs of one of the node's disks, but not its metadata.
+std::function<void()> snapshot_one_disk(const Machine& node, Rng& rng);
+// A snapshot of a voter that is closer than this to another voter's stop can pass for a power cut.
+inline constexpr Time kSnapshotMargin = 2'500 * kMs;
 
 struct FaultKind {
   enum class Timing : std::uint8_t {
@@ -60,7 +67,7 @@ struct FaultKind {
   bool loses_disks() const {
     return timing == Timing::kFromHealthy || timing == Timing::kReplacement ||
            name == "two-wiped-disks" || name == "outdated-disk" || name == "rival-snapshot" ||
-           is_disk_drill();
+           name == "power-cuts" || name == "clock-at-start" || is_disk_drill();
   }
 };
 

@@ -2,7 +2,6 @@
 
 #include "protocol/net/threads.h"
 #include "server/app/server.h"
-#include "tests/sim/cluster/injected_faults.h"
 #include "tests/sim/cluster/runtime/history.h"
 #include "tests/sim/cluster/runtime/network.h"
 
@@ -39,17 +38,22 @@ void Machine::release() {
   start_if_released();
 }
 
+void Machine::set_clock_error_us(std::int64_t error_us) {
+  clock_error_us_ = error_us;
+  if (process_ != nullptr) process_->set_wall_clock_error_us(error_us);
+}
+
 void Machine::start_if_released() {
   if (holds_ > 0 || process_ != nullptr) return;
   network::set_power(host(), true);
   process_ = &Process::start(host(), [this] {
+    current_process()->set_wall_clock_error_us(clock_error_us_);
     run_server();
     end_process(Disk::Unsynced::kKeep);
   });
 }
 
 void Machine::run_server() {
-  if (votes_without_waiting) config_.voter_wait_ms = 1;
   auto started = server::Server::start(config_, disk_);
   if (!started) {
     if (!may_fail_ && !is_leaving_) violation("start-failed", "{}", started.error().message);
@@ -61,6 +65,8 @@ void Machine::run_server() {
   count("node.starts");
   server::Server& running = **started;
   node_ = &running.node();
+  if (!incarnations_.insert(node_->incarnation).second)
+    violation("incarnation-repeated", "two processes of node {} have the same one", id());
   main_thread_ = current_fiber();
   // There are no signals, so wait_for_end() returns only if the node ends by itself.
   bool has_ended = false;

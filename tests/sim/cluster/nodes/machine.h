@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <set>
 #include <string>
 
 #include "server/base/config.h"
@@ -35,6 +36,8 @@ class Machine {
   void cut_power();
   void stop();  // works like SIGTERM, and blocks until the process has ended
   void release();
+  // Sets the error of the wall clock, which outlasts restarts.
+  void set_clock_error_us(std::int64_t error_us);
   // Permits the node to end by itself, and to fail when it starts, in every profile.
   void expect_removal() { is_leaving_ = true; }
 
@@ -53,6 +56,8 @@ class Machine {
   Fiber* main_thread_ = nullptr;  // set once the process handles signals
   std::uint32_t holds_ = 1;
   std::uint64_t stopped_incarnation_ = 0;
+  std::set<std::uint64_t> incarnations_;  // of all starts that have succeeded
+  std::int64_t clock_error_us_ = 0;
 };
 
 }  // namespace andyx::simulation

@@ -10,25 +10,8 @@
 namespace andyx::simulation {
 namespace {
 
-// The product makes no promise for a partition that can commit on one disk.
-bool commits_on_two_disks(Cluster& cluster) {
-  const auto image = cluster.image();
-  for (const server::Topic& topic : image->topics_by_id) {
-    for (const server::PartitionRecord& record : topic.partitions()) {
-      if (record.min_in_sync < 2) return false;
-    }
-  }
-  return can_lose_disk(cluster);
-}
-
-std::function<void()> snapshot_one_disk(const Machine& node, Rng& rng) {
-  const auto& additional = node.disk().additional();
-  Disk& disk = additional.empty() || rng.one_in(2) ? node.disk() : *rng.pick(additional);
-  return disk.snapshot(Disk::Extent::kShard);
-}
-
-// Most of the `others` crash too, and the `crashed` nodes are down already. `longest_delay` must be
-// well within the time that a restarted main or voter waits for the last node.
+// Most of the `others` crash too, and the `crashed` nodes are down already. They start at the same
+// time if `longest_delay` is 0.
 void crash_and_restore(const Fault& fault, Machine& victim, const std::function<void()>& restore,
                        std::vector<Machine*> others, std::vector<Machine*> crashed,
                        Time longest_delay) {
@@ -46,7 +29,8 @@ void crash_and_restore(const Fault& fault, Machine& victim, const std::function<
   fault.hold(fmt::format("{} nodes are down", crashed.size()), 2 * kSecond);
 
   for (Machine* node : crashed) {
-    sleep(rng.below(node == crashed.back() && rng.one_in(2) ? longest_delay : kSecond));
+    if (longest_delay > 0)
+      sleep(rng.below(node == crashed.back() && rng.one_in(2) ? longest_delay : kSecond));
     milestone("{}: {} starts", fault.name, node->host());
     node->release();
   }
@@ -87,7 +71,9 @@ bool restore_outdated_disk(const Fault& fault) {
             victim.host());
   std::vector<Machine*> others = shuffled_members(fault);
   std::erase(others, &victim);
+  const Time taken = now();
   if (has_lagging_node) {
+    if (is_whole_node) sleep(kSnapshotMargin);
     crashed.push_back(others.back());
     others.pop_back();
     crashed.back()->cut_power();
@@ -95,8 +81,10 @@ bool restore_outdated_disk(const Fault& fault) {
   }
   sleep(rng.below(rng.one_in(3) ? 200 * kMs : 8 * kSecond));
 
+  // Such a snapshot is noticed only if no voter is missing.
+  const bool passes_for_power_cut = is_whole_node && now() < taken + kSnapshotMargin;
   crash_and_restore(fault, victim, restore, std::move(others), std::move(crashed),
-                    is_whole_node ? 4 * kSecond : 30 * kSecond);
+                    passes_for_power_cut ? 0 : 30 * kSecond);
   return true;
 }
 

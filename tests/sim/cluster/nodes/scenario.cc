@@ -56,8 +56,6 @@ std::vector<std::string_view> Scenario::lasting_problems() const {
   // Only these workloads use acks main. A failed main can lose its disk or its replica.
   if (is_faulty() && (has_workload("weak-acks") || has_workload("kafka-log")))
     codes.emplace_back("messages_at_risk");
-  // A single node that others have joined gets its list only when it restarts.
-  if (choices_.plan.nodes == 1) codes.emplace_back("join_missing");
   return codes;
 }
 
