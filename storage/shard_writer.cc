@@ -333,6 +333,15 @@ void ShardWriter::put_changes() {
   }
 }
 
+// A drop takes effect in memory at any moment, and a rollover or a task then leaves the log out.
+// The drop must be stored before their rows, or the log could return damaged after a crash.
+Status ShardWriter::commit_changes() {
+  if (!table_.has_changes()) return {};
+  batch_.clear();
+  put_changes();
+  return commit(batch_, options_.fsync);
+}
+
 void ShardWriter::commit_overlapping(std::vector<QueuedGroup> groups, std::uint64_t bytes) {
   running_since_us_.store(steady_us(), std::memory_order_release);
   const auto written = write(batch_, false);
@@ -446,6 +455,7 @@ rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
 }
 
 Status ShardWriter::commit_task(RoundBatch& batch, GenerationDelta delta) {
+  ANDYX_TRY(commit_changes());
   const auto is_open = [this](const IndexNode& node) {
     return node.run.generation == round_.generation;
   };
@@ -520,6 +530,7 @@ bool ShardWriter::try_cut() {
   if (database_.unflushed_memtables() + 1 >= limits::kMaxUnflushedGenerations) return false;
   RoundBatch batch;
   const std::vector<CutLog> logs = table_.cut_logs();
+  if (!commit_changes()) return false;
   RowWriter(database_, batch).put_cut(logs, round_.generation, sealed());
   if (!commit(batch, options_.fsync)) return false;
   const auto flushing = database_.start_flush_of_all();

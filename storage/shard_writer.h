@@ -104,6 +104,7 @@ class ShardWriter {
   bool may_sync_later(const std::vector<QueuedGroup>& groups) const;
   std::uint64_t put_groups(const std::vector<QueuedGroup>& groups);
   void put_changes();
+  Status commit_changes();
   void commit_overlapping(std::vector<QueuedGroup> groups, std::uint64_t bytes);
   bool wait_for_sync();
   Status commit_batches();

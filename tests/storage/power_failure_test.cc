@@ -46,7 +46,8 @@ Told run_workload(StorageShard& shard) {
   Told told;
   for (Offset base = 0; base < 60; base += 2) {
     for (LogId log = 1; log <= kLogs; ++log) append_group(shard, log, base, told);
-    append(shard, 9, base, {.count = 2, .payload_bytes = kPowerPayload});
+    if (append(shard, 9, base, {.count = 2, .payload_bytes = kPowerPayload}) == ErrorCode::kOk)
+      told.end[9] = base + 2;
     if (base == 30 && told.end[1] >= 20 && shard.advance_start(1, 20)) told.start[1] = 20;
     if (base == 40) told.drop_asked = shard.drop_log(9).has_value();
   }
@@ -78,6 +79,7 @@ void check_after(StorageShard& shard, const Told& told) {
           std::to_string(found->end_offset));
   }
   if (const auto dropped = shard.log_state(9)) {
+    if (told.end.contains(9)) CHECK(dropped->end_offset >= told.end.at(9));
     CHECK(read_all(shard, 9, dropped->start_offset, kPowerPayload) == dropped->end_offset);
   }
 }
@@ -112,7 +114,45 @@ Outcome run_and_lose_power(std::uint64_t at, std::uint64_t seed) {
   return outcome;
 }
 
+// Drops log 1 on the writer's thread, between a group commit and the rollover that follows it.
+struct DroppingObserver final : WriteObserver {
+  DroppingObserver(StorageShard& target, FaultFileSystem& files, std::uint64_t writes)
+      : shard(target), disk(files), writes_left(writes) {}
+  void on_written(std::vector<WriteResult> results) override {
+    CHECK(shard.drop_log(1));
+    disk.lose_power_at(disk.operations() + writes_left);
+    recorder.on_written(std::move(results));
+  }
+  StorageShard& shard;
+  FaultFileSystem& disk;
+  std::uint64_t writes_left;
+  Recorder recorder;
+};
+
 }  // namespace
+
+TEST_CASE("a log that is dropped just before a rollover is gone or whole after a power failure") {
+  const std::uint64_t seed = andyx::test::printed_seed();
+  for (std::uint64_t writes = 0; writes < 12; ++writes) {
+    CAPTURE(writes);
+    const TempDir directory(TempDir::kMemory);
+    const auto disk = std::make_shared<FaultFileSystem>(directory.path() + "/grave", seed + writes);
+    const ShardOptions options{.directory = directory.path() + "/data",
+                               .generation_bytes = kPowerGeneration};
+    const BatchShape fills_generation{.payload_bytes = kPowerGeneration};
+    auto shard = open_or_fail(options, disk);
+    REQUIRE(append(*shard, 1, 0, fills_generation) == ErrorCode::kOk);
+    DroppingObserver observer(*shard, *disk, writes * 4);
+    WriteGroup group;
+    group.appends.push_back({1, make_batch(1, 1, fills_generation)});
+    REQUIRE(shard->submit(std::move(group), observer));
+    REQUIRE(observer.recorder.wait(1).front().error == ErrorCode::kOk);
+    shard.reset();
+    disk->lose_power();
+    shard = open_or_fail(options, disk);
+    if (shard->log_state(1)) CHECK(read_all(*shard, 1, 0, kPowerGeneration).value_or(0) == 2);
+  }
+}
 
 TEST_CASE("what a failed sync left behind and a start has taken up outlives a power failure") {
   const TempDir directory(TempDir::kMemory);
