@@ -6,6 +6,7 @@
 #include "server/base/node_problems.h"
 #include "server/broker/assembly/broker_loop.h"
 #include "server/broker/replica/partition.h"
+#include "tests/sim/cluster/runtime/network.h"
 
 namespace andyx::simulation {
 namespace {
@@ -81,6 +82,10 @@ Cluster::Cluster(const Plan& plan)
     config.kafka.listeners = {{.listen = {config.listen.host, kNodeKafkaPort}}};
     config.zone = config.listen.host;  // so that a client can name any node as its rack
     config.cores = rng.between(1, 3);
+    if (id <= plan.zones.size()) {
+      config.zone = plan.zones[id - 1];
+      config.cores = 1;
+    }
     if (plan.is_large) {
       config.zone = fmt::format("zone-{}", id % 3);
       config.cores = 1;
@@ -93,6 +98,12 @@ Cluster::Cluster(const Plan& plan)
     if (id > plan.nodes) continue;
     members_.push_back(&created);
     after(rng.below(500 * kMs), [&created] { created.release(); });
+  }
+  for (Machine* from : members_) {
+    for (Machine* to : members_) {
+      if ((from->config().zone == kZones.front()) != (to->config().zone == kZones.front()))
+        network::set_delay(from->host(), to->host(), plan.distance);
+    }
   }
   update_join_lists();
   on_violation([this] { return describe(); });
