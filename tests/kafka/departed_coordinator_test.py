@@ -216,20 +216,26 @@ def test_a_producer_leaves_a_silent_broker_before_its_requests_time_out(
     silent = cluster.main_of(topic)
     timeouts = {"socket.timeout.ms": 300_000, "request.timeout.ms": 300_000}
     producer = Producer({"bootstrap.servers": cluster.kafka, "enable.idempotence": True, **timeouts})
-    errors: list[object] = []
+    outcomes: list[list[object]] = [[] for _ in range(PARTITIONS)]
+    sent = [0] * PARTITIONS
 
-    def write() -> None:
-        for partition in range(PARTITIONS):
-            producer.produce(topic, b"x", partition=partition, on_delivery=lambda error, _: errors.append(error))
-        assert producer.flush(PATIENCE_S) == 0
+    # librdkafka requests metadata from the broker that it has used last, so the traffic must continue.
+    def is_written(count: int) -> bool:
+        for partition, reports in enumerate(outcomes):
+            if partition > 0 or sent[0] < count:
+                sent[partition] += 1
+                producer.produce(topic, b"x", partition=partition, on_delivery=lambda e, _, to=reports: to.append(e))
+        producer.poll(0)
+        return len(outcomes[0]) == count and all(outcomes)
 
-    write()
+    wait_for(lambda: is_written(1), "the first records", pause_s=0.2)
     os.kill(silent.pid, signal.SIGSTOP)
     try:
-        write()
+        wait_for(lambda: is_written(2), "the record for the silent broker", pause_s=0.2)
+        assert producer.flush(PATIENCE_S) == 0
     finally:
         os.kill(silent.pid, signal.SIGCONT)
-    assert errors == [None] * 2 * PARTITIONS
+    assert outcomes == [[None] * count for count in sent]
 
 
 def test_an_application_survives_the_restart_of_a_single_node(
