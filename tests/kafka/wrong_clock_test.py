@@ -114,7 +114,7 @@ def test_two_nodes_whose_clocks_disagree_store_no_time(new_cluster: Callable[...
         list(pool.map(Node.start, (wrong, right)))
     for node in wrong, right:
         await_problem(right, "clock_unconfirmed", nodes=[node.id])
-    assert "clock" in right.try_cli("topic", "create", "new").stderr
+    assert "clock" in right.try_cli("--timeout", "15s", "topic", "create", "new").stderr
     assert right.try_cli("--timeout", "2s", "produce", topic, "rejected").returncode != 0
     late.start()
     await_cleared(right, "clock_unconfirmed")
