@@ -118,14 +118,14 @@ def snapshot(*nodes: Node) -> Callable[[], None]:
     """Returns a function that kills the nodes, and returns their volumes to this moment."""
     for node in nodes:
         node.kill()
-        shutil.copytree(node.data, node.directory / "snapshot", ignore=shutil.ignore_patterns("*.sock", "reserve"))
+        shutil.copytree(node.data, node.data.with_suffix(".snapshot"), ignore=shutil.ignore_patterns("*.sock", "reserve"))
 
     def put_back() -> None:
         for node in nodes:
             node.kill()
         for node in nodes:
             shutil.rmtree(node.data)
-            shutil.copytree(node.directory / "snapshot", node.data)
+            shutil.copytree(node.data.with_suffix(".snapshot"), node.data)
 
     return put_back
 

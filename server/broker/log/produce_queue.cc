@@ -153,8 +153,11 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
         {ErrorCode::kOutOfSequence,
          partition_.describe() + ": an earlier batch of this producer has not been stored"});
   }
-  if (const Status skipped = timed ? skip_lost_versions() : Status{}; !skipped)
-    return waiter.fail(skipped.error());
+  if (const Status skipped = timed ? skip_lost_versions() : Status{};
+      !skipped && !is_duplicate(core_, header)) {
+    if (skipped.error().code != ErrorCode::kDiskFull) return waiter.fail(skipped.error());
+    return refuse(waiter.done, ErrorCode::kDiskFull, why_refused(ErrorCode::kDiskFull));
+  }
   std::vector<std::uint64_t> ids;
   if (core_.dedup().on()) ids = message_ids(batch.span(), header);
   // The gaps can have raised the last append time, on which the marks of this one depend.
@@ -252,7 +255,9 @@ void ProduceQueue::append_internal(SharedBytes batch, StatusDone stored) {
   constexpr auto kAcks = protocol::Acks::quorum;
   if (auto may = may_take(*header, kAcks); !may) return stored(may);
   if (const Status timed = check_clock(partition_); !timed) return stored(timed);
-  if (const Status skipped = skip_lost_versions(); !skipped) return stored(skipped);
+  // A marker is not a version, and must not wait for the space that gaps need.
+  if (const Status skipped = header->is_marker() ? Status{} : skip_lost_versions(); !skipped)
+    return stored(skipped);
   TimeUs now_us = partition_.read_clock();
   if (is_output_producer(header->producer_id)) {
     now_us = batch::marked_append_time(*header, now_us, core_.last_append_time_us());

@@ -56,6 +56,9 @@ Status VersionSkip::append_gaps(PartitionLog& partition, PartitionCore& core) {
   if (missing_offsets(partition) == 0) return {};
   // Until then, the internal log cannot record the gaps, and they would count as messages.
   if (!partition.serving()) return std::unexpected(partition.not_main());
+  // Each retry of a producer would otherwise build all gaps again.
+  if (partition.disks().is_full(partition.id()))
+    return fail(ErrorCode::kDiskFull, partition.describe() + ": the node's disk is nearly full");
   return append_gaps_to(end_, partition, core);
 }
 
@@ -66,7 +69,7 @@ bool VersionSkip::append_step(PartitionLog& partition, PartitionCore& core) {
   // If nothing can be stored or committed, producers must get their error.
   if (partition.topic().effective.read_only || core.end_offset() < step_end_ ||
       !partition.messages().may_append(kGapAcks) || partition.loop().draining() ||
-      !partition.check_not_isolated())
+      !partition.check_not_isolated() || partition.disks().is_full(partition.id()))
     return false;
   if (core.committed_offset() >= step_end_) {
     step_end_ = core.end_offset() + kSkipStepOffsets;
