@@ -1,7 +1,5 @@
 #include "tests/sim/cluster/nodes/receipts.h"
 
-#include <set>
-
 #include "protocol/base/try.h"
 #include "protocol/net/environment.h"
 #include "tests/sim/cluster/runtime/history.h"
@@ -176,14 +174,11 @@ void Receipts::check_times(const Job& job, const client::Message& message) const
   if (job.is_delayed) require("wrong-due-time", message.deliver_at_us - (kJobHourMs * 1'000));
 }
 
-// It acknowledges nothing, so that it can be repeated.
-Status Receipts::check_deliveries(client::Client& client) const {
+Status Receipts::check_deliveries(client::Client& client) {
   auto consumer = client.subscribe({.topic = name_, .subscription = kReceiptSubscription});
   ANDYX_TRY(consumer);
-  std::set<std::string> awaited;
-  for (const auto& [payload, job] : topics_.at(name_).jobs) {
-    if (!job.is_delayed) awaited.insert(payload);
-  }
+  std::map<std::string, Job>& awaited = topics_.at(name_).jobs;
+  std::erase_if(awaited, [](const auto& each) { return each.second.is_delayed; });
   while (true) {
     auto batch = consumer->poll(awaited.empty() ? 300 : 30'000);
     ANDYX_TRY(batch);
@@ -192,6 +187,7 @@ Status Receipts::check_deliveries(client::Client& client) const {
       if (message.deliver_at_us != 0)
         violation("due-early", "{}: the delayed job {} is delivered", name_, message.payload);
       awaited.erase(std::string(message.payload));
+      consumer->acknowledge(message);
     }
   }
   if (!awaited.empty())

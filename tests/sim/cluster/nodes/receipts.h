@@ -60,7 +60,7 @@ class Receipts {
   Status send_jobs(client::Client& client, const std::string& topic);
   Status check_log(client::Client& client, const std::string& topic) const;
   void check_times(const Job& job, const client::Message& message) const;
-  Status check_deliveries(client::Client& client) const;
+  Status check_deliveries(client::Client& client);  // forgets the jobs that it has received
 
   const User user_;
   const std::string name_;
