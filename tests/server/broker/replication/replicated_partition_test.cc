@@ -657,6 +657,7 @@ TEST_CASE("a restarted main of two replicas waits until the other one returns or
   produce_all(cluster, 1, 0, 3);
   cluster.kill(1);
   cluster.kill(2);
+  cluster.distrust_disks();
   cluster.start(1);
   cluster.lose(2);
   net::sleep_for(std::chrono::minutes(3));

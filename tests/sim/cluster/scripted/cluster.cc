@@ -186,6 +186,7 @@ void ScriptedCluster::publish() {
   image->cluster_id = {7, 7};
   image->position = image_->position + 1;
   image->feature_level = kSupportedFeatureLevel;
+  if (distrusts_disks_) image->next_partition_id = partitions_.back().partition_id + 1;
   for (const auto& [id, member] : members_)
     image->nodes.put(std::make_shared<const NodeRecord>(member.record));
   topic_.set_partitions(partitions_);

@@ -45,6 +45,8 @@ class ScriptedCluster final : private ReplicationControl {
   void start(NodeId id);  // as a new incarnation
   void kill(NodeId id);   // the writes that its disk holds back are lost
   void wipe(NodeId id);   // while it is down
+  // Makes the replicas of later starts open as unconfirmed, as they do in a real cluster.
+  void distrust_disks() { distrusts_disks_ = true; }
   KeptDisk& disk(NodeId id) { return *members_.at(id).disk; }
   // Resets the connections between two nodes, and blocks new ones.
   void cut(NodeId a, NodeId b);
@@ -120,6 +122,7 @@ class ScriptedCluster final : private ReplicationControl {
   std::vector<PartitionRecord> partitions_;
   std::shared_ptr<const Image> image_ = std::make_shared<Image>();
   std::size_t proposals_ = 0;
+  bool distrusts_disks_ = false;
   bool is_failing_ = false;
 };
 
