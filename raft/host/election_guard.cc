@@ -3,6 +3,16 @@
 #include <algorithm>
 
 namespace andyx::raft {
+namespace {
+
+// Only voters are asked for votes, but a peer can crash before it knows of its promotion.
+std::vector<PeerId> voters_with(PeerId self, const ConfState& conf) {
+  std::vector<PeerId> voters = conf.voters;
+  if (!std::ranges::contains(voters, self)) voters.push_back(self);
+  return voters;
+}
+
+}  // namespace
 
 bool ElectionGuard::may_elect_among(LogPosition candidate, const std::vector<PeerId>& voters,
                                     std::uint64_t now_ms) const {
@@ -37,7 +47,7 @@ bool ElectionGuard::may_elect_among(LogPosition candidate, const std::vector<Pee
 
 bool ElectionGuard::may_elect(LogPosition candidate, const ConfState& conf,
                               std::uint64_t now_ms) const {
-  return may_elect_among(candidate, conf.voters, now_ms) &&
+  return may_elect_among(candidate, voters_with(self_, conf), now_ms) &&
          may_elect_among(candidate, conf.voters_outgoing, now_ms);
 }
 
@@ -72,7 +82,8 @@ std::vector<PeerId> ElectionGuard::awaited(LogPosition own, const ConfState& con
   std::vector<PeerId> missing;
   std::size_t running = 0;
   LogPosition best = own;
-  for (const PeerId voter : conf.voters) {
+  const std::vector<PeerId> voters = voters_with(self_, conf);
+  for (const PeerId voter : voters) {
     const auto found = reports_.find(voter);
     if (voter == self_) {
       ++running;
@@ -83,7 +94,7 @@ std::vector<PeerId> ElectionGuard::awaited(LogPosition own, const ConfState& con
       missing.push_back(voter);
     }
   }
-  if (running <= conf.voters.size() / 2 || may_elect(best, conf, now_ms)) return {};
+  if (running <= voters.size() / 2 || may_elect(best, conf, now_ms)) return {};
   return missing;
 }
 

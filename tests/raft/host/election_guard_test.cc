@@ -83,6 +83,13 @@ TEST_CASE_FIXTURE(StartedVoter, "four of five voters are enough, and three must 
   CHECK(votes_for(3, kComplete, {5}));
 }
 
+TEST_CASE_FIXTURE(StartedVoter, "a voter that does not know of its promotion counts itself") {
+  conf = {.voters = {2, 3}, .learners = {1}};
+  CHECK(votes_for(2, kLagging, {11}));
+  CHECK_FALSE(votes_for(2, kLagging, {20}));
+  CHECK(awaited() == std::vector<PeerId>{3});
+}
+
 TEST_CASE_FIXTURE(StartedVoter, "a voter that was given up is respected if it appears") {
   guard.give_up(3);
   CHECK(votes_for(2, kLagging, {20}));
