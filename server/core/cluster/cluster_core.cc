@@ -46,6 +46,13 @@ void forget_damage(ClusterView& view, NodeId node) {
   std::erase_if(view.damaged, [](const auto& each) { return each.second.empty(); });
 }
 
+// Returns whether a node observes only one link, which is therefore never judged, and that is slow.
+bool has_one_slow_link(const Observations& own) {
+  constexpr std::uint32_t kSlowLinkMs = 100;
+  return own.peers.size() == 1 &&
+         (own.peers.front().delay_ms > kSlowLinkMs || own.peers.front().lost_pings >= kLossyPings);
+}
+
 }  // namespace
 
 void ClusterCore::lead(std::int64_t now_ms) {
@@ -139,6 +146,21 @@ void ClusterCore::follow_verdicts(std::int64_t now_ms) {
     const NodeVerdict verdict = is_in_effect ? found->second.verdict : NodeVerdict::kHealthy;
     if (verdict != node.verdict)
       propose(JudgeNodeCommand{node.id, node.incarnation, verdict}, now_ms);
+  }
+  // If the other end of that link still reaches an offline voter, it can compare all three links.
+  constexpr std::int64_t kRaftNoticesMs = 10'000;
+  const auto own = sessions_.find(options_.self);
+  if (own == sessions_.end() || !has_one_slow_link(own->second.health.observations)) return;
+  const NodeId peer = own->second.health.observations.peers.front().node;
+  if (!sessions_.contains(peer) || !std::ranges::contains(voters_, peer)) return;
+  const auto has_raft = [this](NodeId from, NodeId to) {
+    return !std::ranges::contains(sessions_.at(from).health.observations.unconnected_voters, to);
+  };
+  for (const auto& [node, since_ms] : view_.lost_since) {
+    const bool is_cut = is_silent(node, now_ms) || !has_raft(options_.self, node);
+    if (is_cut && now_ms - since_ms >= failure_timeout().scale(kRaftNoticesMs) &&
+        std::ranges::contains(voters_, node) && has_raft(peer, node))
+      resign(now_ms);
   }
 }
 
@@ -563,7 +585,10 @@ void ClusterCore::replace_if_unreachable(TopicId topic, const PartitionRecord& p
   if (suspect.main_epoch != partition.main_epoch) {
     suspect.main_epoch = partition.main_epoch;
     suspect.since = image_->position;
+    if (!is_new) suspect.replaced_ms = now_ms;
   }
+  // A node's replicas learn of a new main later than its heartbeats do.
+  if (now_ms < suspect.replaced_ms + kReplaceAgainMs) return;
   const auto is_online = [this](NodeId node) { return sessions_.contains(node); };
   const std::size_t others =
       partition.in_sync.size() - 1 +
@@ -584,7 +609,6 @@ void ClusterCore::replace_if_unreachable(TopicId topic, const PartitionRecord& p
     if (better && view_.is_well(*image_, node)) successor = node;
   }
   if (failing * 2 <= others || successor == 0) return;
-  if (now_ms < suspect.replaced_ms + kReplaceAgainMs) return;
   suspect.replaced_ms = now_ms;
   propose(ElectMainCommand{.topic_id = topic,
                            .partition = partition.index,

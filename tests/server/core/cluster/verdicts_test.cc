@@ -242,18 +242,18 @@ TEST_CASE("the distance between two zones only falls, and ends with their last n
   }
   CHECK(running.count("distances") == 2);
 
-  REQUIRE(running.cluster.add_node(5).status);
+  RegisterNodeCommand node{.node_id = 5,
+                           .disk_id = {1, 5},
+                           .incarnation = 1,
+                           .host = "far",
+                           .port = 6540,
+                           .feature_level = kSupportedFeatureLevel};
+  running.request(node);
   running.request(RecordDistancesCommand{5, {{1, 7}}});
   CHECK(distance(1, 5) == 7U);
   running.request(RemoveNodeCommand{5});
-  REQUIRE(running.cluster
-              .apply(RegisterNodeCommand{.node_id = 5,
-                                         .disk_id = {2, 5},
-                                         .incarnation = 1,
-                                         .host = "far",
-                                         .port = 6540,
-                                         .feature_level = kSupportedFeatureLevel})
-              .status);
+  node.disk_id = {2, 5};
+  running.request(node);
   CHECK_FALSE(distance(1, 5));
 }
 
