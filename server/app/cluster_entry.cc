@@ -102,6 +102,15 @@ Result<Whereabouts> read_whereabouts(const Node& node, const NodeSpec& spec) {
 
 }  // namespace
 
+Status check_latest_start(const Node& node, const std::vector<Sighting>& sightings,
+                          const Uuid& cluster_id) {
+  if (registered_incarnation(sightings, cluster_id) <= node.incarnation) return {};
+  return fail(
+      ErrorCode::kNodeConflict,
+      "the cluster has registered a later start of node " + std::to_string(node.config.node_id),
+      "If no other process has that node id, start the node again.");
+}
+
 NodeLinksOptions link_options(Node& node) {
   // Pings must also keep the other node from closing the connection as idle.
   const NodeLinksOptions defaults;
@@ -217,15 +226,9 @@ Result<bool> ClusterEntry::check(const NodeSpec& spec) {
       if (auto unused = check_store_is_unused(config, cluster_id); !unused)
         verdict = {Verdict::Kind::kConflict, unused.error()};
     }
-    if (verdict.kind < Verdict::Kind::kConflict &&
-        registered_incarnation(sightings, cluster_id) > spec.incarnation) {
-      verdict = {
-          Verdict::Kind::kReject,
-          {.code = ErrorCode::kNodeConflict,
-           .message =
-               "the cluster has registered a later start of node " + std::to_string(config.node_id),
-           .specific_remedy = "If no other process has that node id, start the node again."}};
-    }
+    if (const Status latest = check_latest_start(node_, sightings, cluster_id);
+        !latest && verdict.kind < Verdict::Kind::kConflict)
+      verdict = {Verdict::Kind::kReject, latest.error()};
     if (verdict.kind < Verdict::Kind::kConflict) {
       introductions_->with([&](Whereabouts& all) { all.learn(sightings); });
       found_controller_ = running;

@@ -68,6 +68,10 @@ class ClusterEntry {
   std::uint64_t said_ns_ = 0;
 };
 
+// Returns kNodeConflict if a member has registered a higher incarnation of this node.
+Status check_latest_start(const Node& node, const std::vector<Sighting>& sightings,
+                          const Uuid& cluster_id);
+
 // The options of this node's connections to other nodes.
 NodeLinksOptions link_options(Node& node);
 

@@ -295,6 +295,10 @@ void ClusterParts::start(std::function<void(const Error&)> rejected,
   inputs.probed = [this](const std::vector<Sighting>& sightings) {
     follow_removal();
     check_isolation(sightings);
+    if (!registered_) {
+      if (const Status latest = check_latest_start(node_, sightings, node_.cluster_id); !latest)
+        on_rejected_(latest.error());
+    }
     for (const Sighting& each : sightings) {
       if (each.answer)
         cluster_->probe_answered(each.expected_node, each.answer->card.endpoint.incarnation);

@@ -386,12 +386,18 @@ Status Server::start_controller() {
   });
   control_thread_ = net::Thread("andyx-control", [this] { control_loop_->run(); });
   control_loop_->post([this] {
-    parts_->start([this](const Error& error) { registration_->reject(error); },
-                  [this](const Error& why) {
-                    if (!loops_listen_) return;
-                    for (auto& each : node_.loops) broker_of(*each).disconnect_clients(why);
-                    if (http_) http_->disconnect_clients(why);
-                  });
+    const auto rejected = [this](const Error& error) {
+      registration_->reject(error);
+      // The other nodes would reject every connection of this incarnation.
+      if (!registration_->is_alone() || error.cause == ErrorCause::kNodeRemoved || ending_) return;
+      log::warn("this node must start again", {{"why", error.message}});
+      end(End::kRestart);
+    };
+    parts_->start(rejected, [this](const Error& why) {
+      if (!loops_listen_) return;
+      for (auto& each : node_.loops) broker_of(*each).disconnect_clients(why);
+      if (http_) http_->disconnect_clients(why);
+    });
   });
   return {};
 }

@@ -112,6 +112,10 @@ void PendingCall::send(NodeId node, Step step) {
 void PendingCall::receive(NodeId node, Step step, const Result<const protocol::Frame*>& response) {
   if (!response) {
     const ErrorCode code = response.error().code;
+    // The other node rejects this incarnation. The client can succeed through another node, or
+    // after this one has started again.
+    if (code == ErrorCode::kNodeConflict)
+      return end_remote_attempt(node, {ErrorCode::kUnreachable, response.error().message}, false);
     // An earlier kTimedOut is the node's response, so that attempt has ended.
     const bool is_lost = code == ErrorCode::kConnectionLost ||
                          (code == ErrorCode::kTimedOut && here_.net_loop().now_ms() >= expires_ms_);
