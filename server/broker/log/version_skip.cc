@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/broker/log/partition_log.h"
@@ -42,8 +43,12 @@ Offset VersionSkip::missing_offsets(const PartitionLog& partition) {
     lost.until_us = std::max(lost.until_us, required_until_us_);
     if (lost.until_us > planned_.until_us || lost.since_us < planned_.since_us) {
       planned_ = lost;
-      end_ = std::max(end_, lost.next_offset(core.end_offset(), core.last_append_time_us(),
-                                             net::wall_time_us()));
+      // This clock can be slightly behind the one that has dated the topic and its predecessor.
+      const TimeUs clock_us = net::wall_time_us();
+      const TimeUs now_us =
+          std::clamp(topic.created_us, clock_us, clock_us + limits::kMaxClockErrorUs);
+      end_ =
+          std::max(end_, lost.next_offset(core.end_offset(), core.last_append_time_us(), now_us));
     }
   }
   return end_ - std::min(end_, core.end_offset());

@@ -7,7 +7,6 @@
 #include <string_view>
 #include <utility>
 
-#include "protocol/base/limits.h"
 #include "protocol/text/numbers.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/cluster_scope.h"
@@ -61,13 +60,12 @@ Offset LostPeriod::next_offset(Offset end, TimeUs last_append_time_us, TimeUs no
   const auto offsets_in = [this](TimeUs us) {
     return static_cast<Offset>(us <= 0 ? 0 : ((us - 1) / us_per_offset) + 1);
   };
-  // A period that was ended by a clock that is far ahead must neither cost millions of gaps, nor
-  // take the offsets further ahead of the time with each new main.
-  const TimeUs length_us = std::min(until_us, now_us + limits::kMaxClockErrorUs) - since_us;
-  const TimeUs lost_us = last_append_time_us == 0
-                             ? 0
-                             : std::min(until_us, now_us) - std::max(since_us, last_append_time_us);
-  return std::max(end + offsets_in(lost_us), offsets_in(length_us));
+  // A clock that was ahead must not take the offsets ahead of the time, where a later period that
+  // the right time ends would not pass them.
+  const TimeUs end_us = std::min(until_us, now_us);
+  const TimeUs lost_us =
+      last_append_time_us == 0 ? 0 : end_us - std::max(since_us, last_append_time_us);
+  return std::max(end + offsets_in(lost_us), offsets_in(end_us - since_us));
 }
 
 // The history that a cold start has lost can have had any topic with this name.

@@ -2,7 +2,6 @@
 
 #include <doctest/doctest.h>
 
-#include "protocol/base/limits.h"
 #include "tests/server/core/metadata/metadata_commands.h"
 
 namespace andyx::server::test {
@@ -137,12 +136,12 @@ TEST_CASE("a new main completes an interrupted skip, but repeats no complete one
   CHECK(kLost.next_offset(8'005, 0, 10'000) == 8'005);  // Retention has emptied the log.
 }
 
-TEST_CASE("a clock that was far ahead keeps the offsets near the time") {
-  constexpr LostPeriod kLost{0, 1'000 * limits::kMaxClockErrorUs};
+TEST_CASE("a clock that was ahead does not take the offsets ahead of the time") {
+  constexpr LostPeriod kLost{0, 60'000'000};
   Offset end = 0;
   for (TimeUs now_us = 1'000; now_us < 5'000; now_us += 1'000) {
     end = kLost.next_offset(end, now_us - 1'000, now_us);
-    CHECK(end == static_cast<Offset>(now_us + limits::kMaxClockErrorUs));
+    CHECK(end == static_cast<Offset>(now_us));
   }
 }
 
