@@ -200,6 +200,10 @@ void reset_group(Admitted<Action::kGroupConsume> admitted, GroupReset reset,
   if (!allowed) return done(std::unexpected(allowed.error()));
   const auto topic = admitted.image().topic_named(reset.topic);
   if (!topic) return done(std::unexpected(topic.error()));
+  if (!reset.positions && reset.to.kind() == protocol::StartKind::time) {
+    if (const Status timed = admitted.loop().node().clock.check_confirmed(); !timed)
+      return done(std::unexpected(timed.error()));
+  }
   auto partitions = reset.positions
                         ? check_positions(admitted.loop(), **topic, *reset.positions)
                         : named_partitions(admitted.loop(), **topic, reset.partition, reset.to);

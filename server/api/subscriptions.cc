@@ -453,6 +453,10 @@ void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, Subscri
   if (!policy) return done(std::unexpected(policy.error()));
   spec.name = admitted.resource().name;
   CoreLoop& here = admitted.loop();
+  if (spec.start_kind == protocol::StartKind::time) {  // It may be relative to this node's clock.
+    if (const Status timed = here.node().clock.check_confirmed(); !timed)
+      return done(std::unexpected(timed.error()));
+  }
   TopicName name = *topic;
   here.node().controller->propose_subscription(
       {.topic = std::move(*topic), .spec = std::move(spec), .delivery = *policy},
@@ -561,6 +565,9 @@ AtPosition reset(std::shared_ptr<const Topic> topic, const SubscriptionRecord& r
 
 void reset_subscription(Admitted<Action::kSubscriptionReset> admitted, const protocol::Start& to,
                         std::int32_t partition, StatusDone done) {
+  if (to.kind() == protocol::StartKind::time) {  // It may be relative to this node's clock.
+    if (auto timed = admitted.loop().node().clock.check_confirmed(); !timed) return done(timed);
+  }
   if (is_kafka_group(admitted.resource().name)) {
     return change_as_group<Action::kGroupConsume>(
         admitted, std::move(done),

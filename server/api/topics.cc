@@ -313,6 +313,9 @@ void purge_topic(Admitted<Action::kTopicPurge> admitted, const protocol::Start& 
   if (!topic) return done(std::unexpected(topic.error()));
   // Each main checks this too, but one with older metadata could purge its partitions.
   if (auto allowed = check_unprotected(admitted.image(), **topic); !allowed) return done(allowed);
+  if (before.kind() == protocol::StartKind::time) {  // It may be relative to this node's clock.
+    if (auto timed = admitted.loop().node().clock.check_confirmed(); !timed) return done(timed);
+  }
   auto partitions = named_partitions(admitted.loop(), **topic, partition, before);
   if (!partitions) return done(std::unexpected(partitions.error()));
   at_position_on_mains(admitted.loop(), kPurgeCall, purge(*topic, before, std::move(*partitions)),

@@ -33,10 +33,17 @@ void settle_for_survivors(PartitionRecord& partition, const Image& from, NodeId 
   if (is_there) partition.min_in_sync = std::min(partition.min_in_sync, left);
 }
 
-// Otherwise, the survivor's partitions would wait for these nodes.
+// Otherwise, the survivor's partitions would wait for these nodes. If there are more than two, some
+// can be intact, so the operator must name the lost ones.
 void give_up_other_voters(Image& image, const Image& from, NodeId survivor) {
+  const auto is_other_voter = [survivor](const NodeRecord& node) {
+    return node.id != survivor && (node.roles & kMetadataRole) != 0;
+  };
+  std::size_t others = 0;
+  for (const NodeRecord& node : from.nodes) others += is_other_voter(node) ? 1 : 0;
+  if (others > 2) return;
   for (const NodeRecord& node : from.nodes) {
-    if (node.id == survivor || (node.roles & kMetadataRole) == 0) continue;
+    if (!is_other_voter(node)) continue;
     auto lost = std::make_shared<NodeRecord>(node);
     lost->replaceable = true;
     image.nodes.put(std::move(lost));

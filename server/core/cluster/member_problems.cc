@@ -236,7 +236,9 @@ Problems problems_of_node(const Image& image, const NodeRecord& node, const Clus
   if (node.replaceable) {
     add(problems::kReplacementAwaited,
         "is waiting to be replaced, and the loss of its disk has been accepted: start it with "
-        "its data directory if that is intact, or else with an empty one");
+        "its data directory if that is intact, or else with an empty one. If a partition has no "
+        "main until then, choose one with andyx-cli cluster elect TOPIC PARTITION --to NODE "
+        "--accept-data-loss");
   }
   if (!node.alive) {
     if (facts.astray.contains(node.id)) add(problems::kMetadataDiverged, facts.astray.at(node.id));

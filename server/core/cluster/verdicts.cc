@@ -298,6 +298,9 @@ void Verdicts::sample_disk(const Image& image, NodeId node, std::uint32_t best_l
       others.push_back(&theirs);
   }
   if (others.empty()) return;
+  // Version 0.7.0 reports no load, so only the slowest other disk is a fair comparison.
+  if (image.feature_level < FeatureLevel::kVersion080 && own.recent_bytes == 0)
+    others.assign(1, auto(std::ranges::max(others, {}, &Observations::commit_ms)));
   // Those with the most similar load probably have the same partitions.
   const auto similar = others.begin() + std::min<std::ptrdiff_t>(std::ssize(others), 3);
   std::ranges::partial_sort(others, similar, {}, [&](const Observations* other) {

@@ -72,6 +72,9 @@ void take_empty_disk(Image& image, const RegisterNodeCommand& command, TimeUs ti
   const NodeId node = command.node_id;
   std::set<TopicId> outdated, given_up;
   change_partitions(image, node, [&](const Topic& topic, ReplicationRecord& record) {
+    // The main may have been waiting for this replica to verify its own disk.
+    if (record.is_eligible(node) && follows_rule(image, ReplayRule::kUnprovedKeyVersionsAreSkipped))
+      outdated.insert(topic.id);
     node_registered(record, node, command.incarnation, false);
     if (record.main != 0 || !record.eligible.empty()) return;
     given_up.insert(topic.id);

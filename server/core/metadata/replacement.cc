@@ -1,12 +1,17 @@
 #include "server/core/metadata/replacement.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 
 #include "protocol/base/count_text.h"
 #include "server/core/metadata/apply_partitions.h"
+#include "server/core/metadata/given_up.h"
+#include "server/core/metadata/key_versions.h"
+#include "server/core/metadata/replay_rules.h"
 #include "server/core/metadata/unknown_node.h"
+#include "server/core/replication/record_rules.h"
 
 namespace andyx::server {
 namespace {
@@ -18,6 +23,34 @@ bool is_safe_without(const Image& image, const PartitionRecord& partition, NodeI
     const auto record = image.find_node(other);
     return other != node && record && record->alive;
   });
+}
+
+// A main that has waited for this node continues unverified, and can move before it has skipped.
+void skip_unproved_versions(Image& image, NodeId node, TimeUs time_us) {
+  if (!follows_rule(image, ReplayRule::kUnprovedKeyVersionsAreSkipped)) return;
+  const auto refs = image.loads.replicas_of(node).list();
+  for (const PartitionRef& ref : refs) {
+    if (holds(image.partition(ref).eligible, node)) note_older_state(image, ref.topic, time_us);
+  }
+}
+
+// Only a main can compare logs, so an operator must choose if several replicas remain.
+void elect_last_replicas(Image& image, NodeId node, TimeUs time_us) {
+  if (!follows_rule(image, ReplayRule::kMainReleasesEligible)) return;
+  const auto remains = [&image](const ReplicaMember& member) {
+    const auto known = image.find_node(member.node);
+    return known && !known->replaceable;
+  };
+  std::set<TopicId> outdated;
+  change_partitions(image, node, [&](const Topic& topic, ReplicationRecord& record) {
+    if (record.main != 0 || std::ranges::count_if(record.replicas, remains) != 1) return;
+    if (force_main(record, std::ranges::find_if(record.replicas, remains)->node))
+      outdated.insert(topic.id);
+  });
+  for (const TopicId topic : outdated) {
+    note_older_state(image, topic, time_us);
+    note_given_up(image, topic, time_us);
+  }
 }
 
 }  // namespace
@@ -53,7 +86,7 @@ Status check_replaceable(const Image& image, NodeId node) {
           id + " --accept-data-loss");
 }
 
-Outcome AllowReplacementCommand::apply(Image& image, TimeUs) const {
+Outcome AllowReplacementCommand::apply(Image& image, TimeUs time_us) const {
   const auto known = image.find_node(node_id);
   if (!known) return {.status = unknown_node(image, node_id)};
   if (known->alive) {
@@ -62,9 +95,11 @@ Outcome AllowReplacementCommand::apply(Image& image, TimeUs) const {
                    "Stop the node first.");
   }
   if (!accept_data_loss) return {.status = check_replaceable(image, node_id)};
+  skip_unproved_versions(image, node_id, time_us);
   auto changed = std::make_shared<NodeRecord>(*known);
   changed->replaceable = true;
   image.nodes.put(std::move(changed));
+  elect_last_replicas(image, node_id, time_us);
   return {};
 }
 

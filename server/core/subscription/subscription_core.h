@@ -260,8 +260,8 @@ class SubscriptionCore {
   // committed. This returns a ticket if any have begun to wait since the last call, and otherwise
   // 0.
   std::uint64_t take_commit_ticket() { return std::exchange(commit_ticket_, 0); }
-  // Reports the outcome for all changes before that call. After a failure, the streams start
-  // without their entries, and the keys wait for another report.
+  // Reports the outcome for all changes before that call. After a failure, workers and keys wait
+  // for another report, and the other streams start without their entries.
   void report_commit(std::uint64_t ticket, bool is_committed);
 
   // --- Time

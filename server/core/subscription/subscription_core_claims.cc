@@ -132,7 +132,7 @@ void SubscriptionCore::pin_until_commit(StreamId stream, OffsetRange range) {
 void SubscriptionCore::report_commit(std::uint64_t ticket, bool is_committed) {
   if (std::exchange(has_joining_, false)) {
     for (Stream& stream : streams_) {
-      if (stream.awaited_commit <= ticket)
+      if (stream.awaited_commit <= ticket && (is_committed || !stream.is_worker))
         streams_.change(stream, [&] { stream.awaited_commit = 0; });
       has_joining_ = has_joining_ || stream.awaited_commit != 0;
     }

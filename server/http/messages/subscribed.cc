@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "clients/text/show_text.h"
+#include "protocol/base/expiry_header.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "server/broker/loop/mains.h"
@@ -122,8 +123,17 @@ Response answer_taken(Caller& caller, const Request& request) {
   // They are packed here, and copied into batches by the consumer.
   const auto memory = caller.workers().memory.charge_request(2 * produce->size());
   MessageList::Extras extras{.needs_topics = true};
+  const Status timed = caller.workers().node.clock.check_confirmed();  // before the clock is read
   const auto outputs = MessageList::from_json(*produce, JsonFormat::kOneValue, &extras);
   if (!outputs) return problem(outputs.error());
+  if (!timed) {
+    const Status good = outputs->for_each([&](std::size_t, const client::OutMessage& message) {
+      const bool expires = std::ranges::any_of(
+          message.headers, [](const auto& header) { return header.name == kExpiresHeader; });
+      return message.deliver_at_us != 0 || expires ? timed : Status{};
+    });
+    if (!good) return problem(good.error());
+  }
   Request rest;
   rest.body = request.body;
   if (!produce->empty())

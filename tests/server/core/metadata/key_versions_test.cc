@@ -123,6 +123,38 @@ TEST_CASE("only an index with the name of a deleted topic starts high, from feat
   }
 }
 
+TEST_CASE("the loss of a replica that a restarted main may await skips versions") {
+  for (const bool is_given_up : {false, true}) {
+    IndexedTopics cluster(FeatureLevel::kVersion080);
+    REQUIRE(cluster.history.apply(IndexedTopics::start_of(1, 2)).status);
+    REQUIRE(cluster.history.apply(NodeLostCommand{2, 1}).status);
+    REQUIRE(cluster.lost_until_us("locks") == 0);
+    RegisterNodeCommand new_disk = IndexedTopics::start_of(2, 2);
+    new_disk.disk_id = {2, 2};
+    new_disk.empty = true;
+    if (is_given_up)
+      REQUIRE(cluster.history.apply(AllowReplacementCommand{2, true}).status);
+    else
+      REQUIRE(cluster.history.apply(new_disk).status);
+    CHECK(cluster.lost_until_us("locks") > 0);
+  }
+}
+
+TEST_CASE("giving up the last member elects the only other replica, from feature level 6") {
+  for (const FeatureLevel level : {FeatureLevel::kVersion070, FeatureLevel::kVersion080}) {
+    IndexedTopics cluster(level);
+    RegisterNodeCommand incomplete = IndexedTopics::start_of(2, 2);
+    incomplete.intact = false;
+    REQUIRE(cluster.history.apply(incomplete).status);
+    REQUIRE(cluster.history.apply(NodeLostCommand{1, 1}).status);
+    REQUIRE(cluster.topic("locks").partitions()[0].main == 0);
+    REQUIRE(cluster.history.apply(AllowReplacementCommand{1, true}).status);
+    const bool elects = level == FeatureLevel::kVersion080;
+    CHECK(cluster.topic("locks").partitions()[0].main == (elects ? 2U : 0U));
+    CHECK((cluster.lost_until_us("locks") > 0) == elects);
+  }
+}
+
 TEST_CASE("a later recovery from any state passes the offsets of an earlier one") {
   CHECK(LostPeriod{1'000, 8'000}.next_offset(10, 2'000, 10'000) == 7'000);
   CHECK(LostPeriod{1'000, 9'000}.next_offset(20, 7'500, 10'000) == 8'000);

@@ -80,6 +80,22 @@ TEST_CASE("a worker's key is freed when its ack is committed") {
   CHECK(f.deliver() == JobOffsets{1});
 }
 
+TEST_CASE("a worker gets no job until its entry in the roster is committed") {
+  JobFixture f({});
+  f.append({{7}});
+  const StreamOptions options{.credit_bytes = 1'000'000,
+                              .credit_messages = 1,
+                              .inherit = true,
+                              .session = kAlice,
+                              .worker = true};
+  REQUIRE(f.core.attach(kAlice, options, f.now).has_value());
+  const std::uint64_t ticket = f.core.take_commit_ticket();
+  f.core.report_commit(ticket, false);
+  CHECK(f.deliver().empty());
+  f.core.report_commit(ticket, true);
+  CHECK(f.deliver() == JobOffsets{0});
+}
+
 TEST_CASE("a plain consumer can hold several jobs of a key") {
   JobFixture f({});
   f.append({{7}, {7}});
