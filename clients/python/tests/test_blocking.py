@@ -70,6 +70,22 @@ def test_drain_with_room_does_not_wait_for_the_clients_thread(server, topic):
         producer.drain()
 
 
+def test_send_nowait_copies_its_key_and_headers(server, topic):
+    with blocking.connect(server.address) as client, client.producer(topic) as producer:
+        release = threading.Event()
+        producer._thread.post(lambda: release.wait(30))
+        key, headers = bytearray(b"first"), {"trace": b"first"}
+        try:
+            sent = producer.send_nowait(b"x", key, headers)
+            key[:] = headers["trace"] = b"later"
+        finally:
+            release.set()
+        sent.result()
+        with client.subscribe(topic, "s", start="earliest") as consumer:
+            message = consumer.receive(30_000)
+            assert (message.key, dict(message.headers)) == (b"first", {"trace": b"first"})
+
+
 def test_threads_may_share_a_producer(server, topic):
     with blocking.connect(server.address) as client, client.producer(topic) as producer:
         with ThreadPoolExecutor(8) as pool:

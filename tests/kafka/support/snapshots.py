@@ -26,10 +26,14 @@ def await_pulses(node: Node, interval_s: float = 0.5) -> None:
     The interval grows with --failure-timeout-ms. Every pulse rewrites the watermark, but so does a change of the metadata.
     """
     watermark = node.data / "raft" / "watermark"
+
+    def await_write() -> None:
+        before = watermark.read_bytes()
+        wait_for(lambda: watermark.read_bytes() != before, "a pulse")
+
     for _ in range(3):
         time.sleep(interval_s)
-        before = watermark.read_bytes()
-        wait_for(lambda before=before: watermark.read_bytes() != before, "a pulse")
+        await_write()
 
 
 def take_snapshot(node: Node) -> Path:

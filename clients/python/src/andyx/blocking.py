@@ -326,14 +326,16 @@ class Producer(_Face[producers.Producer]):
             raise closed("client")
         if type(payload) is not bytes:
             payload = producers.bytes_of("payload", payload)
-        if deliver_at_us or delay_ms:
-            deliver_at_us = self._inner.due_time(deliver_at_us, delay_ms)
+        due = self._inner.due_time(deliver_at_us, delay_ms) if deliver_at_us or delay_ms else 0
         if ttl_ms:
-            headers = self._inner.headers_with_ttl(headers, ttl_ms, deliver_at_us)
+            headers = self._inner.headers_with_ttl(headers, ttl_ms, due)
+        elif headers is not None:  # The caller may change them before the other thread reads them.
+            headers = producers.pairs_of(headers)
         is_null = payload is NULL
-        if key is not None or headers or time_us or deliver_at_us or message_id or is_null:
+        if key is not None or headers or time_us or due or message_id or is_null:
             # What is wrong is said here, not to the client's thread.
-            extras = producers.extras_of(key, headers, time_us, deliver_at_us, message_id, is_null)
+            extras = producers.extras_of(key, headers, time_us, due, message_id, is_null)
+            key = extras.key
             self._inner.check_size(len(payload) + extras.size_bytes())
         else:
             self._inner.check_size(len(payload))
@@ -350,7 +352,7 @@ class Producer(_Face[producers.Producer]):
                 "the producer's buffer is full",
                 remedy="Call producer.drain() before you send, or increase buffer_bytes.",
             )
-        options = (time_us, deliver_at_us, message_id, partition)
+        options = (time_us, due, message_id, partition)
         sent = Sent(self._thread, (payload, key, headers, *options))
         self._mailbox.put(sent)
         return sent

@@ -10,7 +10,7 @@ from .cluster import Cluster, TopicMetadata
 from .delays import delivery_time, warn_of_wrong_unit
 from .errors import error
 from .expiry import with_expiry
-from .producer import _pairs_of, _too_large, bytes_of, extras_of
+from .producer import _too_large, bytes_of, extras_of, pairs_of
 from .values import NULL, OutMessage
 
 
@@ -32,7 +32,7 @@ def encode_messages(
         headers, payload = one.headers, bytes_of("payload", one.payload)
         due = delivery_time(clock, one.deliver_at_us)
         if one.ttl_ms:
-            headers = with_expiry(clock, _pairs_of(headers or ()), one.ttl_ms, due)
+            headers = with_expiry(clock, pairs_of(headers or ()), one.ttl_ms, due)
         extra = extras_of(one.key, headers, one.time_us, due, one.message_id, payload is NULL)
         if not cluster.warned_of_time_unit:
             cluster.warned_of_time_unit = warn_of_wrong_unit(extra.deliver_at_us)

@@ -448,7 +448,7 @@ class Producer:
     ) -> list[Header]:
         """For internal use."""
         clock = self._cluster.options.connection.clock
-        return with_expiry(clock, _pairs_of(headers or ()), ttl_ms, deliver_at_us)
+        return with_expiry(clock, pairs_of(headers or ()), ttl_ms, deliver_at_us)
 
     def check_size(self, size: int) -> None:
         """For internal use."""
@@ -1025,7 +1025,7 @@ def extras_of(
     has_nulls = null_payload
     try:
         if headers or null_payload:
-            pairs = _pairs_of(headers or ())
+            pairs = pairs_of(headers or ())
             encoded = encode_headers(pairs, null_payload)
             has_nulls = null_payload or any(value is NULL for _, value in pairs)
         if message_id:
@@ -1044,7 +1044,7 @@ def extras_of(
     return Extras(key, key_hash, encoded, time_us, deliver_at_us, id_hash, has_nulls)
 
 
-def _pairs_of(headers: Headers) -> list[Header]:
+def pairs_of(headers: Headers) -> list[Header]:
     pairs = []
     if isinstance(headers, HeaderCarrier):
         headers = headers.headers

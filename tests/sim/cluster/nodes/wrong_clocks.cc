@@ -8,7 +8,8 @@ namespace andyx::simulation {
 namespace {
 
 std::int64_t draw_clock_error_us(Rng& rng) {
-  const Time minutes = rng.between(1, rng.pick<Time>({10, 24 * 60, 400 * 24 * 60, 400 * 24 * 60}));
+  constexpr Time kDay = 1'440;  // in minutes
+  const Time minutes = rng.between(1, rng.pick<Time>({10, kDay, 400 * kDay, 400 * kDay}));
   return static_cast<std::int64_t>(minutes * 60 * kSecond) * (rng.one_in(2) ? -1 : 1);
 }
 
