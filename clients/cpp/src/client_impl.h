@@ -43,7 +43,7 @@ class ClientImpl {
   net::Loop& loop() { return *loop_; }
   Cluster& cluster() { return *cluster_; }
   RecentTopic& recent_topic() { return recent_topic_; }
-  const std::shared_ptr<ClusterClock>& clock() const { return clock_; }  // any thread
+  const std::shared_ptr<ClusterClock>& cluster_clock() const { return clock_; }  // any thread
   KeyRouter& key_router() { return *key_router_; }
   bool is_closing() const { return closing_; }
   bool on_thread() const { return thread_id_ == net::current_thread(); }

@@ -31,7 +31,7 @@ void InnerClient::open(const Client& client, ConsumerOptions options, OnConsumer
 }
 
 std::shared_ptr<const ClusterClock> InnerClient::clock(const Client& client) {
-  return client.impl_->clock();
+  return client.impl_->cluster_clock();
 }
 
 bool InnerClient::try_post(const Client& client, net::Task task) {

@@ -209,7 +209,7 @@ KeyWriteOutcome Keys::erase(std::string_view key, std::optional<Offset> if_offse
 
 KeyWriteOutcome Keys::write(std::span<const KeyWrite> messages, const KeyWriteOptions& options) {
   KeyCall call{.topic_name = topic_, .options = options};
-  if (const Status encoded = encode_write(call, messages, *client_->clock()); !encoded)
+  if (const Status encoded = encode_write(call, messages, *client_->cluster_clock()); !encoded)
     return not_written(encoded.error());
   client_->key_router().run(call);
   return result_of_write(call);
@@ -253,7 +253,7 @@ void InnerClient::write(const Keys& keys, std::span<const KeyWrite> messages,
   auto owned = std::make_unique<DetachedKeyCall>(keys.topic_);
   KeyCall& call = *owned;
   call.options = options;
-  if (const Status encoded = encode_write(call, messages, *keys.client_->clock()); !encoded)
+  if (const Status encoded = encode_write(call, messages, *keys.client_->cluster_clock()); !encoded)
     return done(not_written(encoded.error()));
   call.done = [owned = std::move(owned), done = std::move(done)]() mutable {
     done(result_of_write(*owned));

@@ -52,7 +52,7 @@ Status encode_outputs_once(ClientImpl& client, std::uint32_t input_partition,
         (target != targets.end() ? *target
                                  : targets.emplace_back(OutputTarget{name, topic, partition}))
             .batch;
-    ANDYX_TRY(batch.add(message, *client.clock()));
+    ANDYX_TRY(batch.add(message, *client.cluster_clock()));
     ANDYX_TRY(batch.needs().check(*topic));
   }
   for (OutputTarget& target : targets) {

@@ -196,7 +196,7 @@ void ProducerImpl::warn_if_unit_is_wrong(TimeUs deliver_at_us) {
 
 Status ProducerImpl::send_with_delay(const OutMessage& message, SendCallback&& callback,
                                      WhenFull when_full) {
-  const Result<OutMessage> delayed = with_absolute_delay(message, *client_->clock());
+  const Result<OutMessage> delayed = with_absolute_delay(message, *client_->cluster_clock());
   ANDYX_TRY(delayed);
   return send(*delayed, std::move(callback), when_full);
 }
@@ -204,7 +204,7 @@ Status ProducerImpl::send_with_delay(const OutMessage& message, SendCallback&& c
 Status ProducerImpl::send_with_ttl(const OutMessage& message, SendCallback&& callback,
                                    WhenFull when_full) {
   ExpiringHeaders headers;
-  ANDYX_TRY(headers.assign(message, *client_->clock()));
+  ANDYX_TRY(headers.assign(message, *client_->cluster_clock()));
   OutMessage expiring = message;
   expiring.headers = headers.view();
   return accumulator_.add(expiring, std::move(callback), when_full);

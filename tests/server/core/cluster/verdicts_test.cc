@@ -11,7 +11,7 @@
 namespace andyx::server::test {
 namespace {
 
-using Nodes = std::set<NodeId>;
+using NodeSet = std::set<NodeId>;
 constexpr auto kSilence = &PeerObservation::silent_ms, kDelay = &PeerObservation::delay_ms;
 
 // Node 1 is the controller. All nodes observe each other, and find nothing at first.
@@ -44,8 +44,8 @@ struct ObservedCluster : RunningCore {
       link(observer, node).silent_ms = ms;
   }
   // Changes both directions of the observed links between two sets of nodes.
-  void set_links(const Nodes& some, const Nodes& others, std::uint32_t PeerObservation::* measure,
-                 std::uint32_t value) {
+  void set_links(const NodeSet& some, const NodeSet& others,
+                 std::uint32_t PeerObservation::* measure, std::uint32_t value) {
     for (auto& [node, says] : health) {
       for (PeerObservation& peer : says.observations.peers) {
         if ((some.contains(node) && others.contains(peer.node)) ||
@@ -54,8 +54,8 @@ struct ObservedCluster : RunningCore {
       }
     }
   }
-  Nodes demoted() const {
-    Nodes nodes;
+  NodeSet demoted() const {
+    NodeSet nodes;
     for (const NodeRecord& node : cluster.image().nodes) {
       if (node.is_demoted()) nodes.insert(node.id);
     }
@@ -145,7 +145,7 @@ TEST_CASE("one failing link demotes one end after a wait, but not the controller
     CHECK(running.codes() == Codes{"link_failing", "link_failing"});
     CHECK_FALSE(running.is_safe_to_stop(3 - other));
     running.run(60'000);
-    CHECK(running.demoted() == Nodes{3});
+    CHECK(running.demoted() == NodeSet{3});
     CHECK(running.codes() == Codes{"node_unreachable"});
     CHECK(running.count("node 3 is healthy") == 0);
   }
@@ -161,7 +161,7 @@ TEST_CASE("the verdict does not depend on the order in which the links of a node
         running.run(gap_ms);
         running.set_links({sick}, {second}, measure, 2'000);
         running.run(measure == kSilence ? 900 : 12'000);
-        CHECK(running.demoted() == Nodes{sick});
+        CHECK(running.demoted() == NodeSet{sick});
         CHECK(running.codes().size() == 1);
       }
     }
@@ -172,7 +172,7 @@ TEST_CASE("the nodes of a slow zone are demoted, whatever their ids are") {
   for (const std::string_view zones : {"abcabc", "aabbcc", "aaaaabbbbbccccc"}) {
     const auto size = static_cast<NodeId>(zones.size());
     ObservedCluster running(size, zones);
-    Nodes slow, others;
+    NodeSet slow, others;
     for (NodeId node = 1; node <= size; ++node)
       (zones[node - 1] == 'b' ? slow : others).insert(node);
     running.set_links(slow, others, kDelay, 400);
@@ -186,10 +186,10 @@ TEST_CASE("a broken link between two zones demotes one, and its repair blames no
   ObservedCluster running(6, "abcabc");
   running.set_links({2, 5}, {3, 6}, kSilence, 2'000);
   running.run(6'000);
-  CHECK(running.demoted() == Nodes{3, 6});
+  CHECK(running.demoted() == NodeSet{3, 6});
   running.set_links({2}, {3, 6}, kSilence, 0);
   running.run(3'000);
-  CHECK(running.demoted() == Nodes{3, 6});
+  CHECK(running.demoted() == NodeSet{3, 6});
   running.set_links({5}, {3, 6}, kSilence, 0);
   running.run(16'000);
   CHECK(running.demoted().empty());
@@ -206,10 +206,10 @@ TEST_CASE("an unreachable node takes the place of a slow one") {
   ObservedCluster running;
   running.set_commit_ms(2, 900);
   running.run(12'000);
-  CHECK(running.demoted() == Nodes{2});
+  CHECK(running.demoted() == NodeSet{2});
   running.set_silence(3, 2'000);
   running.run(900);
-  CHECK(running.demoted() == Nodes{3});
+  CHECK(running.demoted() == NodeSet{3});
   CHECK(running.codes() == Codes{"node_slow", "node_unreachable"});
 }
 
@@ -235,7 +235,7 @@ TEST_CASE("the distance between two zones only falls, and ends with their last n
     return distance_ms(running.cluster.image(), from, to);
   };
   CHECK_FALSE(distance(1, 2));
-  for (const auto [ping_ms, stored_ms] : {std::pair(200U, 200U), {400U, 200U}, {150U, 150U}}) {
+  for (const auto& [ping_ms, stored_ms] : {std::pair(200U, 200U), {400U, 200U}, {150U, 150U}}) {
     running.link(1, 2).fastest_ms = ping_ms;
     running.run(600);
     CHECK(distance(4, 1) == stored_ms);
@@ -284,7 +284,7 @@ TEST_CASE("a disk is compared only with those that write about as much") {
   CHECK(running.codes().empty());
   running.set_commit_ms(2, 900);
   running.run(9'000);
-  CHECK(running.demoted() == Nodes{2});
+  CHECK(running.demoted() == NodeSet{2});
 }
 
 TEST_CASE("a node that has been offline is not unreachable while its peers reconnect") {
