@@ -19,12 +19,13 @@ std::uint64_t table_held_twice(const rocksdb::Status& status) {
   const std::string said = status.ToString();
   const std::size_t at = said.find("L0 file #");
   unsigned long long one, first, last, other, other_first, other_last;
-  if (at == said.npos ||
-      // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): they have 64 bits
-      std::sscanf(said.c_str() + at,
-                  "L0 file #%llu with seqno %llu %llu vs. file #%llu with seqno %llu %llu", &one,
-                  &first, &last, &other, &other_first, &other_last) != 6)
-    return 0;
+  if (at == said.npos) return 0;
+  // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): they have 64 bits
+  const int numbers = std::sscanf(
+      said.c_str() + at, "L0 file #%llu with seqno %llu %llu vs. file #%llu with %*s %llu %llu",
+      &one, &first, &last, &other, &other_first, &other_last);
+  if (numbers < 5) return 0;
+  if (numbers == 5) other_last = other_first;  // A table with one row has a "global_seqno".
   if (first <= other_first && other_last <= last) return other;
   return other_first <= first && last <= other_last ? one : 0;
 }

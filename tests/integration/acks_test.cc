@@ -40,7 +40,9 @@ struct TwoReplicas {
     nodes.node(3).kill_now();
     REQUIRE(wait_until([&] {
       const Json now = partition();
-      return now.at("in_sync") == Json{2} && now.at("eligible").empty();
+      // The follower stays eligible only if the main may not commit without it.
+      const std::size_t eligible = now.at("min_in_sync") == 2 ? 1 : 0;
+      return now.at("in_sync") == Json{2} && now.at("eligible").size() == eligible;
     }));
   }
   // Makes node 3 the main, although it lacks what node 2 stored after kill_follower().

@@ -29,11 +29,13 @@ from compare_api import GO_MODULE, PUBLIC_PYTHON_MODULES, last_release  # noqa: 
 # Today's suites already run the released programs, and compile the examples of today's guide.
 LEFT_OUT = {"test_released.py", "released_test.go", "guide_test.go"}
 # The first compares internal code with the release's schemas. The second fails if the process pauses for a millisecond.
-# The third expects that a recreated topic reuses the versions of keys. Today's suite has all three.
+# The third expects that a recreated topic reuses the versions of keys, and the fourth a lock limit of 5 seconds.
+# Today's suite has all four.
 LEFT_OUT_CASES = (
     "test_the_generated_code_is_that_of_the_schemas",
     "test_times_of_messages_with_keys_may_differ",
     "test_a_recreated_topic_does_not_satisfy_an_old_version",
+    "test_a_silent_server_cancels_a_job_with_key_order",
 )
 # These play a server or a client from before the last release, which today's programs do not support, or expect that a
 # recreated topic reuses the versions of keys.

@@ -390,6 +390,10 @@ TEST_CASE("a MANIFEST is made anew beside a WAL file whose rows are in a table a
     auto shard = open_or_fail(options);
     for (Offset offset = 0; offset < 5; ++offset)
       REQUIRE(append(*shard, 1, offset, {}) == ErrorCode::kOk);
+    SUBCASE("every table has several rows") {}
+    SUBCASE("a table has a single row") {
+      REQUIRE(write(*shard, {.puts = {{Table::kCursor, "key", "value"}}}) == ErrorCode::kOk);
+    }
     copy_as_killed(source.path(), before);
     REQUIRE(shard->close());
   }

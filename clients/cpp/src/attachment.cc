@@ -76,9 +76,12 @@ void Attachment::subscribe() {
                       start_of(options_.start), options_.create && !no_recreate_, name_, session_,
                       options_.priority, options_.key_ordered, options_.take_over && !completed_,
                       queue, adopts_type, !options_.mode && !queue, options_.delete_after_idle_ms);
+  ++pending_subscribes_;
   client_.cluster().call(coordinator_node_, std::move(fill), Cluster::Repeat::kYes,
                          [this, keep = owner_.keep_alive(), attempt = attempt_,
                           sent_ms = ReceiveBuffer::clock_ms()](const Reply& reply) {
+                           --pending_subscribes_;
+                           if (stopped_) return leave(reply);
                            if (attempt_ != attempt) return;
                            if (!reply) return failed(reply.error(), reply.error().retriable);
                            const auto* body = reply->frame->body_as_SubscribeReply();
@@ -109,6 +112,19 @@ void Attachment::subscribed(NodeLink& coordinator, const protocol::SubscribeRepl
   // After a slow response, the lease would expire before the first regular ping.
   if (ReceiveBuffer::clock_ms() + every_ms >= sent_ms + lease_ms()) ping();
   owner_.assigned(assignment_of(reply));
+}
+
+// Undoes a Subscribe that has succeeded after the consumer ended, because it would block the next.
+void Attachment::leave(const Reply& reply) {
+  auto finish = [this, keep = owner_.keep_alive()](const Reply&) {
+    if (on_detached_ && pending_subscribes_ == 0) std::exchange(on_detached_, nullptr)();
+  };
+  const auto* body = reply ? reply->frame->body_as_SubscribeReply() : nullptr;
+  if (body == nullptr) return finish(reply);
+  client_.cluster().call(answered_by(*reply)->node(),
+                         request(protocol::CreateUnsubscribe, body->topic_id(),
+                                 body->subscription_id(), body->attach_epoch()),
+                         Cluster::Repeat::kNo, std::move(finish));
 }
 
 // A lease counts from the time of sending: a response can wait in a socket for any length of time.
@@ -166,10 +182,20 @@ void Attachment::stop() {
   ++attempt_;
   retry_timer_.reset();
   ping_timer_.reset();
+  if (on_detached_) std::exchange(on_detached_, nullptr)();
 }
 
 void Attachment::detach(std::move_only_function<void()> done) {
-  if (coordinator_ == nullptr) return done();
+  if (coordinator_ == nullptr) {
+    if (stopped_ || pending_subscribes_ == 0) return done();
+    constexpr std::uint64_t kMaxWaitMs = 1'000;
+    stopped_ = true;
+    ++attempt_;
+    on_detached_ = std::move(done);
+    return retry_timer_->start(kMaxWaitMs, 0, [this] {
+      if (on_detached_) std::exchange(on_detached_, nullptr)();
+    });
+  }
   forget();
   client_.cluster().call(
       coordinator_node_, request(protocol::CreateUnsubscribe, topic_id_, subscription_id_, epoch_),

@@ -63,6 +63,7 @@ class Attachment final : public AttachmentSink {
   void subscribe();
   void subscribed(NodeLink& coordinator, const protocol::SubscribeReply& reply,
                   std::uint64_t sent_ms);
+  void leave(const Reply& reply);
   void ping();
   void failed(const Error& error, bool retriable);
   void forget();
@@ -80,6 +81,8 @@ class Attachment final : public AttachmentSink {
   std::string name_;
   std::uint64_t attempt_ = 0;  // tells callbacks of an earlier one apart
   std::uint32_t failures_ = 0;
+  std::uint32_t pending_subscribes_ = 0;
+  std::move_only_function<void()> on_detached_;  // set while detach() waits for one of them
   std::uint64_t begun_at_ms_ = 0;
   bool completed_ = false;
   bool no_recreate_ = false;  // see SubscribeReply
