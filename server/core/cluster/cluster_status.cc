@@ -352,7 +352,7 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
     all.push_back(controller_problem(image, facts));
     all.emplace_back(
         problems::kNoController,
-        "until there is a controller, a partition cannot be read if its main is offline, and confirms nothing if an in-sync replica is offline");
+        "until there is a controller, a partition cannot be read if its main is offline or has restarted, and confirms nothing if an in-sync replica is offline");
   }
   if (away > 0)
     all.emplace_back(problems::kNodeOffline, counted(away, "node", "is", "are") + " offline");

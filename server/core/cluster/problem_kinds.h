@@ -134,7 +134,8 @@ inline constexpr ProblemKind kReplacementAwaited = of_node(
     {.code = "replacement_awaited",
      .meaning =
          "The loss of a node's disk has been accepted, but the node has not been replaced yet.",
-     .remedy = "Start the node with an empty data directory."});
+     .remedy =
+         "Start the node with its data directory if that is intact, or else with an empty one."});
 inline constexpr ProblemKind kMetadataDiverged = of_node(
     {.code = "metadata_diverged",
      .meaning = "The metadata of a node differs from that of the controller.",
