@@ -69,7 +69,7 @@ class ClockWatch {
   std::shared_ptr<Round> round_;  // null between rounds; ends before `probe_links_` does
   TimeUs own_us_;                 // at the last tick
   std::optional<TimeUs> agreed_us_;
-  // This process has had nobody to outvote it. It relies on its clock until another node responds,
+  // No node has been able to outvote this one. It relies on its clock until another node responds,
   // so that a cluster grows without a pause.
   bool relies_on_own_clock_ = false;
   std::size_t skipped_peers_ = 0;  // because they have not confirmed the clock

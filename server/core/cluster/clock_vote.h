@@ -39,7 +39,7 @@ struct ClockVote {
   // Returns a clock that most voters agree with, which no further response can change.
   std::optional<TimeUs> winner() const { return winner_among(voters); }
 
-  // Returns the confirmed time if nobody else responds, or nothing if there is none.
+  // Returns the confirmed time if no other node responds, or nothing if there is none.
   std::optional<TimeUs> outcome() const {
     if (const auto won = winner()) return won;
     if (agreed_us || others_us.empty()) return agreed_us;

@@ -291,7 +291,7 @@ class Converger {
            unready.would_interrupt(image_, *partition_, node);
   }
   // Another copy may need it yet, to be whole again: no other whole one in sync is there to give it
-  // what it lacks. A restarted main may need it to verify its disk. One that is away and drained
+  // what it lacks. A restarted main may need it to verify its disk. An offline one that is drained
   // has been given up.
   bool is_needed(NodeId node) const {
     const auto record = image_.find_node(node);

@@ -28,7 +28,7 @@ class VoterWait {
   std::vector<NodeId> awaited(std::uint64_t now_ms) const;
 
   void give_up(NodeId node, std::uint64_t now_ms);
-  // While this node joins with an empty Raft store, nobody needs to wait for its former one.
+  // While this node joins with an empty Raft store, no voter needs to wait for its former one.
   void set_joining(bool is_joining) { is_joining_ = is_joining; }
   // Adds this node's knowledge to its response to a probe.
   void describe(ProbeAnswer& answer, std::uint64_t now_ms) const;

@@ -49,7 +49,7 @@ TEST_CASE_FIXTURE(StartedVoter, "a starting voter campaigns only if no other log
   }
 }
 
-TEST_CASE_FIXTURE(StartedVoter, "time ends the wait for a voter only if nobody has a pulse") {
+TEST_CASE_FIXTURE(StartedVoter, "time ends the wait for a voter only if no voter has a pulse") {
   now_ms = kDayMs;
   CHECK_FALSE(votes_for(2, kLagging, {20}));
   restart({});

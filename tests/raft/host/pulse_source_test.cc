@@ -31,7 +31,7 @@ TEST_CASE_FIXTURE(PulsingLeader, "the pulse is bare with a minimal majority, and
   CHECK_FALSE(source.is_due(now_ms));
   CHECK(beat({1, 2}) == Pulse{.number = 9, .is_bare = true});
   CHECK(source.pulse_for(2, commit).is_bare);
-  CHECK(source.pulse_for(3, commit) == Pulse{.number = 9});  // The others can go on without it.
+  CHECK(source.pulse_for(3, commit) == Pulse{.number = 9});  // The others do not need it.
   CHECK(beat({1}).number == 9);
   CHECK(beat({1, 2, 3}) == Pulse{.number = 10});
 }

@@ -660,7 +660,7 @@ TEST_CASE("a restarted main of two replicas waits until the other one returns or
   cluster.distrust_disks();
   cluster.start(1);
   cluster.lose(2);
-  net::sleep_for(std::chrono::minutes(3));
+  net::sleep_for(std::chrono::minutes(3));  // Simulated time, which must not end the wait.
   CHECK(cluster.record().is_eligible(2));
   CHECK(cluster.produce_lightly(1, 3).get() == ErrorCode::kNotMain);
   SUBCASE("it returns") { cluster.start(2); }

@@ -30,7 +30,7 @@ bool restore_rival_snapshot(const Fault& fault);
 // Stops the nodes up to a minute apart. One of them then returns late or never.
 bool cut_power_in_turn(const Fault& fault);
 
-// side_clusters.cc: each drill has a cluster of its own.
+// side_clusters.cc: each drill has a separate cluster.
 
 // Returns all replicas of a key to snapshots, or creates its topic again.
 bool roll_back_keys(const Fault& fault);

@@ -60,7 +60,7 @@ bool restart_while_sick(const Fault& fault) {
   };
   if (!writes.watch(WatchedWrites::kFastWithin, suspects, is_demoted))
     violation("sick-node-not-demoted", "node {} counts as healthy", victim.id());
-  // A node that nobody reaches is starting after its restart, and is demoted a moment later.
+  // An unreachable node is starting after its restart, and is demoted a moment later.
   if (ailment != kFirewall) writes.require_demotion(victim.id());
   for (auto restarts = rng.between(1, 3); restarts > 0; --restarts) {
     writes.watch(rng.below(8 * kSecond), suspects);

@@ -1,5 +1,5 @@
 // The drills that need other roles than the run's cluster has, or lose what its workloads rely on.
-// Each starts a cluster of its own, which no checker looks into.
+// Each starts a separate cluster, which no checker inspects.
 #include <deque>
 
 #include "protocol/base/try.h"
